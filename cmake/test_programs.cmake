@@ -25,7 +25,7 @@ function(midge_test_libraries cunit)
     add_library(midge-sim-alloc INTERFACE)
     target_link_libraries(midge-sim-alloc INTERFACE midge-sim ${CMAKE_DL_LIBS})
     foreach(function malloc calloc aligned_alloc realloc reallocarray strdup strndup asprintf vasprintf free
-            must_malloc must_calloc must_realloc must_aligned_alloc must_strdup must_copy_as_string must_printf)
+            must_malloc must_calloc must_realloc must_aligned_alloc must_strdup must_copy_as_string must_asprintf)
         target_link_options(midge-sim-alloc INTERFACE -Wl,--wrap=${function})
     endforeach()
 endfunction()

@@ -38,7 +38,7 @@ static void check_removal(slice block)
     struct message m = {.hdr = block};
     const struct message *plain = stamp_strip(&m, &room);
     fuzz_check(plain != NULL && !stamp_is_in_headers(plain->hdr));
-    stamp_release(&room);
+    stamp_free_message_copy(&room);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -10,8 +10,8 @@
 struct lame_duck {
     struct client_host *host;
     int64_t duration, grace; /* ns */
-    /* The listener takes POSTs. Their senders count as connections only after the request's head, so the
-     * grace period is awaited even without connections. */
+    /* The WebSocket port accepts HTTP POSTs. A POST counts as a connection only once its headers have
+     * arrived, so the server waits for the grace period even if it has no connections. */
     bool takes_posts;
     void (*done)(void *ctx); /* on the first loop: everybody is gone, shut down */
     void *ctx;

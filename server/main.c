@@ -298,9 +298,10 @@ static void raise_descriptor_limit(void)
     }
 }
 
-/* Returns the memory use for the budget, normally the resident size. If the process uses a larger fraction of
- * an address limit (address_limits.h), the result is that fraction of the budget's limit, or of the budget's
- * ceiling once the fraction is high enough for the ceiling to apply. */
+/* Returns the bytes in use, for the memory budget: the resident size plus socket buffers, or the used
+ * fraction of an address space limit (address_limits.h) if that is more. The fraction is converted to bytes
+ * of the budget's soft limit below 85%, and of its hard ceiling from there on, because the budget's
+ * thresholds work that way (base/memory_budget.h). */
 static int64_t measure_memory(void *program, bool reclaim)
 {
     const struct program *p = program;
@@ -308,8 +309,9 @@ static int64_t measure_memory(void *program, bool reclaim)
     if (reclaim)
         allocator_reclaim();
     env_usage(p->env, &usage);
-    const int64_t resident = usage.resident > 0 ? (int64_t)usage.resident + memory_of_sockets("") : 0;
-    const double share = address_limit() > 0 ? address_limit_used_fraction(allocator_unused_space()) : 0;
+    const int64_t resident = usage.resident > 0 ? (int64_t)usage.resident + memory_used_by_sockets("") : 0;
+    const double share =
+        address_limits_lowest_bytes() > 0 ? address_limit_used_fraction(allocator_unused_address_space()) : 0;
     const int64_t mapped =
         (int64_t)(share * (double)(share < 0.85 ? p->memory.limit : memory_budget_ceiling(&p->memory)));
     return mapped > resident ? mapped : resident;
@@ -317,7 +319,7 @@ static int64_t measure_memory(void *program, bool reclaim)
 
 static void limit_memory(struct program *p)
 {
-    address_limits_start();
+    address_limits_reserve_headroom();
     p->memory.measure = measure_memory;
     p->memory.ctx = p;
     p->env->memory = memory_follow_limits(&p->memory, "") ? &p->memory : NULL;
@@ -421,7 +423,7 @@ static void print_safe_defaults(const struct options *o, bool advises)
 enum { EXIT_NEEDS_RESTART = 3 };
 
 /* Returns the exit code of --test_reload for a server that runs with these options. */
-static int check_reload(struct program *p, const struct options *running)
+static int execute_test_reload_flag(struct program *p, const struct options *running)
 {
     struct flags flags = p->flags;
     flags.values[FLAG_CONFIG].text = flags.values[FLAG_TEST_RELOAD].text;
@@ -454,7 +456,7 @@ static int check(struct program *p)
         return 1;
     const char *wrong = settings_check(o, err);
     if (wrong == NULL &&
-        !reloads) /* A reload skips this check, because it may renew an expired operator JWT. */
+        !reloads) /* --test_reload skips this: the new file may renew an expired operator JWT. */
         wrong = check_times(p, o, NULL);
     if (wrong != NULL) {
         complain(slice_str(wrong));
@@ -473,7 +475,7 @@ static int check(struct program *p)
         fprintf(stderr, "nats-server: advice: %s\n", slow_disk);
     fprintf(stderr, "nats-server: configuration file %.*s is valid (%.*s)\n", LOG_SLICE(o->config_file),
             LOG_SLICE(o->digest));
-    const int code = reloads ? check_reload(p, o) : 0;
+    const int code = reloads ? execute_test_reload_flag(p, o) : 0;
     options_free(o);
     return code;
 }

@@ -1,7 +1,7 @@
 /* reply_drain.h: lets the clients get the replies to their last requests before the server stops.
  *
- * It retires all clients (client_retire), and waits until none expects a reply, but for a second at most. It
- * belongs to the first loop, and starts as {0}. */
+ * The drain calls client_retire for all clients, and waits up to a second until none expects a reply. Its
+ * state belongs to the first loop, and starts zeroed. */
 #ifndef SERVER_REPLY_DRAIN_H
 #define SERVER_REPLY_DRAIN_H
 

@@ -429,8 +429,8 @@ static bool make_host(struct server *s, char *err)
     s->delivery.ops[DELIVERY_SERVICE] = &delivery_service_ops;
     s->delivery.log = h->log;
     s->delivery.allows_dead_letter = allows_dead_letter;
-    s->delivery.judge_request = js_guard_request;
-    s->delivery.captures = js_guard_stream_captures;
+    s->delivery.judge_request = js_guard_authorize_request;
+    s->delivery.captures = js_guard_find_capturing_stream;
     s->delivery.screen = js_screen;
     s->delivery.needs_screen = js_needs_screen;
     imports_init(&s->imports, &s->delivery, &h->accounts, s->settings->info.server_name);
@@ -503,7 +503,7 @@ static bool make_loops(struct server *s, char *err)
         return server_fail(err, net_loops_error(rc));
     memory_watch_start(&s->memory_watch, s->host.loops, s->config.log, link_owns_connection);
     s->listener = net_listener_new(s->host.loops, &server_client_listener, s);
-    net_listener_set_guard(s->listener, exposure_listener_guard(&s->host, OPT_PORT_NATS));
+    net_listener_set_accept_guard(s->listener, exposure_listener_guard(&s->host, OPT_PORT_NATS));
     if (mqtt_server_is_needed(s->options))
         s->mqtt = mqtt_server_new(&s->host, s->options, &s->jetstream);
     struct mqtt_host *mqtt = s->options->mqtt.l.port != 0 ? mqtt_server_host(s->mqtt) : NULL;

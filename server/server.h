@@ -55,8 +55,8 @@ void server_end(struct server *s);
  * sentence in err (512 bytes): nothing has changed. Only the thread that made the server may reload it. */
 bool server_reload(struct server *s, struct options *options, char *err);
 
-/* Blocks until every loop has applied the last reload, so that new accounts have their JetStream API. It is
- * for the thread that reloads, in a server with real threads. */
+/* Blocks until every loop has applied the last reload, so that new accounts have their JetStream API. Call it
+ * on the thread that reloads, and not in the simulator. */
 void server_await_reload(struct server *s);
 /* Reports to monitoring that a new configuration could not be read or applied. */
 void server_reload_failed(struct server *s);

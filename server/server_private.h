@@ -61,7 +61,7 @@ struct server {
     struct net_listener *listener;
     struct jwt_accounts *jwt_accounts;
     struct websocket_server *websocket;
-    struct mqtt_server *mqtt; /* NULL without an mqtt block and without other servers. */
+    struct mqtt_server *mqtt; /* NULL if there is no mqtt block and no link to another server. */
     atomic_int websocket_port, mqtt_port;
     struct claims *claims;
     struct js_node *_Atomic jetstream; /* NULL: no JetStream */

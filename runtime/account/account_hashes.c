@@ -22,7 +22,7 @@ static bool is_function(slice token)
            slice_eq_str(slice_from(token, token.len - 2), "}}");
 }
 
-bool account_hashes_subject_has_placeholder(slice subject)
+bool account_hashes_has_placeholder(slice subject)
 {
     slice token;
     while (codec_subject_token(&subject, &token)) {
@@ -34,7 +34,7 @@ bool account_hashes_subject_has_placeholder(slice subject)
 
 /* Returns the account that a token such as {{account-hash()}} names, and sets *has_arguments. Returns NULL
  * for any other token. Letter case and spaces do not count. */
-static const slice *account_of(slice token, const struct hashed_accounts *a, bool *has_arguments)
+static const slice *account_for_placeholder(slice token, const struct hashed_accounts *a, bool *has_arguments)
 {
     char room[NAME_ROOM];
     slice call = slice_make(room, 0);
@@ -52,10 +52,9 @@ static const slice *account_of(slice token, const struct hashed_accounts *a, boo
 const char *account_hashes_resolve(slice *subject, const struct hashed_accounts *a, struct arena *arena)
 {
     const char *why = NULL;
-    if (!account_hashes_subject_has_placeholder(*subject))
+    if (!account_hashes_has_placeholder(*subject))
         return NULL;
-    /* A hash is shorter than the {{...}} token that it replaces, so this has room for the result and its NUL.
-     */
+    /* A hash is shorter than the {{...}} token that it replaces, so the old length is enough. */
     uint8_t *room = arena_alloc(arena, subject->len + 1);
     if (room == NULL)
         return "out of memory";
@@ -64,7 +63,7 @@ const char *account_hashes_resolve(slice *subject, const struct hashed_accounts 
     for (bool first = true; codec_subject_token(&rest, &token); first = false) {
         char hash[HASH];
         bool has_arguments;
-        const slice *name = account_of(token, a, &has_arguments);
+        const slice *name = account_for_placeholder(token, a, &has_arguments);
         if (name != NULL && (has_arguments || name->len == 0)) {
             why = has_arguments ? "invalid mapping destination: too many arguments passed to the function"
                                 : "invalid mapping destination: function is not available in this context";

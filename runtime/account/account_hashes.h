@@ -7,7 +7,8 @@
 #include "account/share.h"
 #include "base/arena.h"
 
-/* The accounts whose hashes replace the three placeholders. An empty name disables its placeholder. */
+/* The account names whose hashes replace {{account-hash()}}, {{account-hash-import()}} and
+ * {{account-hash-leaf-remote()}}, in that order. An empty name leaves its placeholder unresolved. */
 struct hashed_accounts {
     slice own, exporter, remote;
 };
@@ -17,6 +18,6 @@ struct hashed_accounts {
 const char *account_hashes_resolve(slice *subject, const struct hashed_accounts *, struct arena *);
 /* Resolves the subjects of an import. Returns NULL or an error text, as account_hashes_resolve does. */
 const char *import_resolve_hashes(struct import_config *, slice importer, struct arena *);
-bool account_hashes_subject_has_placeholder(slice subject);
+bool account_hashes_has_placeholder(slice subject);
 
 #endif

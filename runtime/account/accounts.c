@@ -39,7 +39,7 @@ struct accounts {
     struct jwt **claims; /* or NULL each */
     struct trust *trust;
     struct callout_config *callout;
-    struct permissions **callout_defaults; /* the defaults of each account; NULL without an auth callout */
+    struct permissions **callout_defaults; /* each account's default permissions; NULL without a callout */
     const struct oidc_config *oidc;
     size_t account_count;
     struct account *system;
@@ -230,9 +230,9 @@ static struct account_config *all_configs(const struct builder *b)
     return all;
 }
 
-/* Sets the table's compiled exports and imports (held_sharing). It reuses those of the previous table if
- * their inputs are equal, because most JWT updates change only limits, keys or revocations. */
-static void hold_sharing(struct builder *b, const struct sharing_config *config)
+/* Sets the table's compiled exports and imports. They are shared with the previous table if their
+ * configuration is unchanged, because most JWT updates change only limits, keys or revocations. */
+static void set_exports_and_imports(struct builder *b, const struct sharing_config *config)
 {
     slice inputs = config->lenient ? sharing_inputs(config) : SLICE_EMPTY;
     bool same = inputs.len > 0 && b->old != NULL && slice_eq(inputs, b->old->held->inputs);
@@ -271,7 +271,7 @@ static bool add_sharing(struct builder *b)
                                     .fault = sharing_fault,
                                     .ctx = b};
     b->err[0] = '\0';
-    hold_sharing(b, &config);
+    set_exports_and_imports(b, &config);
     bool reused = t->sharing != NULL;
     if (!reused)
         t->sharing = t->held->sharing = sharing_new(&config);
@@ -315,8 +315,9 @@ static struct permissions *permissions_for(struct builder *b, const struct permi
 }
 
 /* Like permissions_for, for a user in the account of the auth callout service. `cfg` may be NULL. */
-static struct permissions *permissions_with_service(struct builder *b, const struct permissions_config *cfg,
-                                                    slice name, enum callout_role role)
+static struct permissions *permissions_for_callout_role(struct builder *b,
+                                                        const struct permissions_config *cfg, slice name,
+                                                        enum callout_role role)
 {
     struct permissions_config all = {.seed = 0};
     if (cfg != NULL)
@@ -349,7 +350,7 @@ static bool compile_callout_permissions(struct builder *b)
         if (cfg == NULL && !accounts_has_callout_service(t, a))
             continue;
         t->callout_defaults[i] = accounts_has_callout_service(t, a)
-                                     ? permissions_with_service(b, cfg, a->name, CALLOUT_GUEST)
+                                     ? permissions_for_callout_role(b, cfg, a->name, CALLOUT_GUEST)
                                      : permissions_for(b, cfg, a->name);
         if (t->callout_defaults[i] == NULL)
             return false;
@@ -357,7 +358,7 @@ static bool compile_callout_permissions(struct builder *b)
     return true;
 }
 
-struct permissions *accounts_callout_permissions(const struct accounts *t, const struct account *a)
+struct permissions *accounts_callout_default_perms(const struct accounts *t, const struct account *a)
 {
     const struct name_entry *e = t->callout == NULL ? NULL : name_index_at(&t->account_index, a->name);
     return e == NULL ? NULL : t->callout_defaults[e->at];
@@ -387,7 +388,7 @@ static bool add_user(struct builder *b, const struct user_config *uc)
     u->account = accounts_find(t, account);
     if (u->name.len == 0)
         return fail(b, "User entry requires a user", SLICE_EMPTY, "");
-    if (u->is_nkey && !nkey_is_key(u->name, CODEC_NKEY_USER))
+    if (u->is_nkey && !nkey_is_public_key(u->name, CODEC_NKEY_USER))
         return fail(b, "Not a valid public nkey for a user", SLICE_EMPTY, "");
     if (u->account == NULL)
         return fail(b, "account ", account, " of a user is not defined");
@@ -395,7 +396,7 @@ static bool add_user(struct builder *b, const struct user_config *uc)
         return fail(b, u->is_nkey ? "Duplicate nkey " : "Duplicate user ", u->name, " detected");
     if (uc->permissions != NULL || accounts_has_callout_service(t, u->account)) {
         u->permissions = accounts_has_callout_service(t, u->account)
-                             ? permissions_with_service(b, uc->permissions, u->name, CALLOUT_SERVICE)
+                             ? permissions_for_callout_role(b, uc->permissions, u->name, CALLOUT_SERVICE)
                              : permissions_for(b, uc->permissions, u->name);
         if (u->permissions == NULL)
             return false;

@@ -198,7 +198,7 @@ struct jwt *accounts_claims(const struct accounts *t, slice account);
 const struct callout_config *accounts_callout(const struct accounts *t);
 /* Returns the permissions of a user of the configured auth callout whose JWT has none, in an account of the
  * table. The table owns them. NULL allows everything. */
-struct permissions *accounts_callout_permissions(const struct accounts *t, const struct account *a);
+struct permissions *accounts_callout_default_perms(const struct accounts *t, const struct account *a);
 /* The configured OIDC issuers, or NULL. They are valid until epoch_leave, if `t` came from accounts_now. */
 const struct oidc_config *accounts_oidc(const struct accounts *t);
 /* The name that people gave an account, for the log and monitoring: else its own. */

@@ -118,9 +118,9 @@ static bool same_bytes(slice a, slice b)
     return differ == 0;
 }
 
-/* Compares `given` with both passwords, at once or in a job. An empty `second` does not count. */
-static enum auth_verdict check_passwords(struct auth *a, slice first, slice second, slice given,
-                                         struct epoch_reader *r)
+/* Compares `given` with both passwords, in a pool job for bcrypt. An empty `second` is ignored. */
+static enum auth_verdict check_against_either_password(struct auth *a, slice first, slice second, slice given,
+                                                       struct epoch_reader *r)
 {
     const slice configured[] = {first, second};
     if (a->verdict != AUTH_OK)
@@ -174,8 +174,8 @@ bool auth_hash_matches(const char *hash, slice password)
 
 /* ---- nkeys ---- */
 
-/* Copies the signature, the nonce and an optional public key for the job that verifies them. Returns NULL, or
- * why the text cannot be a signature. `strict` allows only URL-safe base64. */
+/* Copies the signature in `text`, the nonce and an optional public key for the pool job that verifies them.
+ * Returns NULL, or an error text if the signature is malformed. `strict` allows only URL-safe base64. */
 static const char *copy_nonce_signature(struct auth *a, const struct auth_request *req, slice text,
                                         bool strict, slice key)
 {
@@ -206,7 +206,7 @@ static void free_nonce_signature(struct auth *a)
 }
 
 /* [job] */
-static bool has_signed_nonce(const struct auth *a, slice key)
+static bool is_nonce_signed_by(const struct auth *a, slice key)
 {
     return nkey_verify_for_purpose(key, a->is_leaf ? NKEY_FOR_LEAF : NKEY_FOR_CLIENT,
                                    slice_make(a->nonce, a->nonce_len), a->sig);
@@ -410,7 +410,7 @@ static void read_user_token(struct auth *a)
         return;
     if (!nkey_is_id(a->token->subject, CODEC_NKEY_USER))
         a->unproven = "User nkey not valid";
-    else if (!has_signed_nonce(a, a->token->key))
+    else if (!is_nonce_signed_by(a, a->token->key))
         a->unproven = "Signature not verified";
 }
 
@@ -487,7 +487,8 @@ static enum auth_verdict by_bearer(struct auth *a, const struct accounts *t, con
     return a->verdict;
 }
 
-/* Returns false if the rule cannot use a claim (the token's reason says why), or on allocation failure. */
+/* Compiles an OIDC login's permissions into *out, which stays NULL if nothing is restricted. Returns false on
+ * allocation failure, or if a claim does not fit the rule. The reason is recorded in a->bearer. */
 static bool compile_permissions(struct auth *a, const struct oidc_rule *rule,
                                 const struct oidc_issuer *issuer, enum callout_role role,
                                 struct permissions **out)
@@ -613,8 +614,9 @@ static enum auth_verdict by_certificate(struct auth *a, const struct accounts *t
     a->certificate = true;
     a->unnamed = u;
     /* Many devices cannot be configured without a password. It counts only if the user has one. */
-    return check_passwords(a, u->password, u->second_password,
-                           is_mqtt(req) && u->password.len == 0 ? SLICE_EMPTY : req->password, r);
+    return check_against_either_password(a, u->password, u->second_password,
+                                         is_mqtt(req) && u->password.len == 0 ? SLICE_EMPTY : req->password,
+                                         r);
 }
 
 static enum auth_verdict by_user(struct auth *a, const struct auth_request *req, const struct user *u,
@@ -637,7 +639,8 @@ static enum auth_verdict by_user(struct auth *a, const struct auth_request *req,
         drop(a, r);
         return refuse(a);
     }
-    return a->no_auth ? a->verdict : check_passwords(a, u->password, u->second_password, req->password, r);
+    return a->no_auth ? a->verdict
+                      : check_against_either_password(a, u->password, u->second_password, req->password, r);
 }
 
 static bool has_own(const struct auth_request *req)
@@ -658,13 +661,13 @@ static enum auth_verdict by_single(struct auth *a, const struct accounts *t, con
         return refuse_proxy(a, AUTH_PROXY_REQUIRED);
     if (one.token.len > 0) {
         accept(a, accounts_global(t), NULL, NULL);
-        return check_passwords(a, one.token, SLICE_EMPTY, req->token, r);
+        return check_against_either_password(a, one.token, SLICE_EMPTY, req->token, r);
     }
     if (one.user.len == 0 || !same_bytes(one.user, req->user))
         return refuse(a);
     accept(a, accounts_global(t), NULL, NULL);
     a->user = one.user;
-    return check_passwords(a, one.password, SLICE_EMPTY, req->password, r);
+    return check_against_either_password(a, one.password, SLICE_EMPTY, req->password, r);
 }
 
 static const struct user *no_auth_user(const struct accounts *t, const struct auth_request *req)
@@ -744,7 +747,7 @@ void auth_work(struct auth *a)
     if (a->kind == WORK_BCRYPT)
         verify_password(a);
     else if (a->kind == WORK_SIGNATURE)
-        a->work_ok = has_signed_nonce(a, a->key);
+        a->work_ok = is_nonce_signed_by(a, a->key);
     else if (a->kind == WORK_TOKEN)
         read_user_token(a);
     else if (a->kind == WORK_OIDC)
@@ -810,7 +813,7 @@ bool auth_work_passed(const struct auth *a)
     return a->work_ok;
 }
 
-void auth_pass_work(struct auth *a, bool is_second)
+void auth_mark_already_verified(struct auth *a, bool is_second)
 {
     a->is_second = is_second;
     a->work_ok = true;
@@ -868,7 +871,7 @@ void auth_cancel(struct auth *a, struct epoch_reader *r)
 slice auth_verified_name(const struct auth *a, const struct accounts *t)
 {
     const struct jwt *user = a->login.user;
-    /* A callout's JWT has a key that is made for one connection, so that key is not used as the name. */
+    /* With an auth callout, the JWT's subject is a one-time key, which does not identify the user. */
     if (user != NULL)
         return user->name.len > 0 || a->login.called_out ? user->name : user->subject;
     if (a->reason == AUTH_OIDC)

@@ -111,10 +111,10 @@ struct auth {
     /* That user, or the no_auth_user: somebody whom CONNECT did not name. With AUTH_REFUSED, too. Until
      * epoch_leave; NULL: nobody. */
     const struct user *unnamed;
-    bool has_secret;    /* The client has proven a password, token or key that it has sent itself. */
-    bool is_second;     /* The client has logged in with its user's second password. */
-    bool sentinel;      /* it came in by the default sentinel's token */
-    struct login login; /* operator mode: the caller's, for login_drop */
+    bool has_secret;              /* The login has a password, token, JWT or signature to verify. */
+    bool is_second;               /* The client has logged in with its user's second password. */
+    bool sentinel;                /* it came in by the default sentinel's token */
+    struct login login;           /* operator mode: the caller's, for login_drop */
     char wanted[NKEY_ID_MAX + 1]; /* with AUTH_FETCH */
     /* With AUTH_OIDC, when `debug` has the reason for a refusal: */
     struct auth_oidc {
@@ -146,7 +146,7 @@ struct auth {
     char hash[2][AUTH_HASH_MAX]; /* the hashes of the first and the second password; either may be empty */
     char password[AUTH_PASSWORD_MAX + 1];
     size_t password_len;
-    uint8_t *proof; /* holds the next two fields until the signature is verified */
+    uint8_t *proof; /* owns the bytes of `key` and `sig` until the signature is verified */
     slice key, sig;
     bool is_leaf;
     uint8_t nonce[AUTH_NONCE_MAX];
@@ -191,8 +191,8 @@ bool auth_password_digest(const struct auth *a, uint8_t digest[AUTH_DIGEST]);
 uint64_t auth_tenant(const struct auth *a);
 /* Returns whether auth_work has found the password right. */
 bool auth_work_passed(const struct auth *a);
-/* Replaces auth_work for credentials that were verified before. `is_second`: by the second password. */
-void auth_pass_work(struct auth *a, bool is_second);
+/* Skips auth_work for credentials that were verified before. `is_second`: the second password matched. */
+void auth_mark_already_verified(struct auth *a, bool is_second);
 
 /* [loop, online] After the work. `t` is the current table. */
 enum auth_verdict auth_finish(struct auth *a, const struct accounts *t, struct epoch_reader *r);
@@ -209,8 +209,8 @@ bool auth_identity_text(const struct auth_request *req, char *to, size_t size);
 /* "authentication error" with the identity that was sent, for the log (15.1); NUL-terminated. */
 void auth_error_text(const struct auth_request *req, char *to, size_t size);
 
-/* After AUTH_OK, returns the name of the user as whom the server has admitted the peer. It is never a secret,
- * and is empty for a token and for a server without logins. It is valid as long as `user` and `login`. */
+/* After AUTH_OK, returns the peer's authenticated user name. The name is never a secret: it is empty for a
+ * token login and on a server without authentication. It lives as long as a->user and a->login. */
 slice auth_verified_name(const struct auth *a, const struct accounts *t);
 
 #endif

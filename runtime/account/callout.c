@@ -287,8 +287,8 @@ static enum login_verdict judge_configured(struct callout_answer *a, const struc
             return LOGIN_REFUSED;
         }
         claimed_mark_grants(*perms, u);
-    } else if (accounts_callout_permissions(t, *account) != NULL) {
-        *perms = permissions_ref(accounts_callout_permissions(t, *account));
+    } else if (accounts_callout_default_perms(t, *account) != NULL) {
+        *perms = permissions_ref(accounts_callout_default_perms(t, *account));
     }
     login_take_callout_limits(out, &u->user.limits);
     out->expires = u->expires;

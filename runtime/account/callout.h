@@ -14,9 +14,9 @@
 
 /* The relation of a user to the auth callout service of its account. */
 enum callout_role {
-    CALLOUT_ELSEWHERE, /* The account has no service. */
-    CALLOUT_SERVICE,   /* The user may receive requests and respond, but not send one. */
-    CALLOUT_GUEST,     /* The user may neither send nor receive requests or responses. */
+    CALLOUT_ELSEWHERE, /* The account has no auth callout service. */
+    CALLOUT_SERVICE,   /* The user runs the service: it may receive and answer requests, but not send them. */
+    CALLOUT_GUEST,     /* Any other user. It may not send or receive callout requests and responses. */
 };
 
 struct callout_config {
@@ -48,8 +48,8 @@ bool callout_is_service(const struct accounts *t, const struct account *bound, s
  * caller frees. */
 void *callout_add_deny_entries(struct permissions_config *config, enum callout_role role);
 
-/* Returns the algorithm with which the server signs its requests to this service. A service that shows no
- * sign of knowing ML-DSA gets Ed25519, if that is allowed. */
+/* Returns the algorithm with which the server signs its requests to this service. That is Ed25519 if it is
+ * allowed and the service's keys are not ML-DSA keys, and otherwise the lowest allowed level of ML-DSA. */
 enum nkey_alg callout_signing_algorithm(const struct accounts *t, const struct callout_config *c);
 
 /* ---- the response ---- */

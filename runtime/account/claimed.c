@@ -84,7 +84,7 @@ static enum share_response response_of(slice type)
 }
 
 /* Replaces the account-hash placeholders in the subject. Returns an empty slice if one is unresolved. */
-static slice resolved(const struct claimed_world *w, slice subject, slice own, slice exporter)
+static slice resolve_placeholders(const struct claimed_world *w, slice subject, slice own, slice exporter)
 {
     const struct hashed_accounts names = {.own = own, .exporter = exporter};
     return account_hashes_resolve(&subject, &names, w->arena) == NULL ? subject : SLICE_EMPTY;
@@ -96,7 +96,7 @@ static bool convert_exports(struct claimed_world *w, const struct account_claims
     const struct claim_export *e = a->exports.items;
     struct export_config *to = arena_array(w->arena, a->exports.count, sizeof *to);
     for (size_t i = 0; to != NULL && i < a->exports.count; i++) {
-        const slice subject = resolved(w, e[i].subject, out->name, SLICE_EMPTY);
+        const slice subject = resolve_placeholders(w, e[i].subject, out->name, SLICE_EMPTY);
         if (subject.len == 0)
             continue;
         to[out->export_count++] = (struct export_config){
@@ -124,7 +124,7 @@ static const struct claim_export *export_of(const struct claimed_world *w, const
 {
     const struct claim_export *e = exporter->account.exports.items, *wider = NULL;
     for (size_t i = 0; i < exporter->account.exports.count; i++) {
-        const slice exported = resolved(w, e[i].subject, exporter->subject, SLICE_EMPTY);
+        const slice exported = resolve_placeholders(w, e[i].subject, exporter->subject, SLICE_EMPTY);
         if (e[i].type != type || exported.len == 0)
             continue;
         if (slice_eq(exported, subject))
@@ -209,11 +209,11 @@ static bool convert_mapping(struct claimed_world *w, slice account, const struct
     struct mapping_destination *list = arena_array(w->arena, m->targets.count, sizeof *list);
     for (size_t i = 0; list != NULL && i < m->targets.count; i++)
         list[i] = (struct mapping_destination){
-            .subject = resolved(w, t[i].subject, account, SLICE_EMPTY),
+            .subject = resolve_placeholders(w, t[i].subject, account, SLICE_EMPTY),
             .weight = t[i].weight == 0 ? 100 : (int)t[i].weight,
             .cluster = t[i].cluster,
         };
-    *to = (struct mapping_config){.source = resolved(w, m->subject, account, SLICE_EMPTY),
+    *to = (struct mapping_config){.source = resolve_placeholders(w, m->subject, account, SLICE_EMPTY),
                                   .destinations = list,
                                   .count = m->targets.count};
     return list != NULL;
@@ -249,13 +249,13 @@ bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX])
     return ok;
 }
 
-static bool read_stamped_subjects_from_tags(struct claimed_world *w, const struct jwt *t,
-                                            struct account_config *out)
+static bool read_stamp_tags(struct claimed_world *w, const struct jwt *t, struct account_config *out)
 {
     slice *subjects = arena_array(w->arena, t->tags.count + 1, sizeof *subjects);
     out->stamped = (struct stamped_subjects){.subjects = subjects, .ignores_case = true};
     for (size_t i = 0; subjects != NULL && i < t->tags.count; i++)
-        out->stamped.count += stamp_tag_read(t->tags.items[i], &subjects[out->stamped.count]);
+        out->stamped.count +=
+            stamp_parse_subject_from_jwt_tag(t->tags.items[i], &subjects[out->stamped.count]);
     return subjects != NULL;
 }
 
@@ -263,7 +263,7 @@ bool claimed_account(struct claimed_world *w, struct jwt *t, struct account_conf
 {
     *out = (struct account_config){.name = t->subject, .nkey = t->subject, .claims = t};
     convert_limits(&t->account, out);
-    if (!read_stamped_subjects_from_tags(w, t, out))
+    if (!read_stamp_tags(w, t, out))
         return false;
     if (t->account.has_trace && codec_subject_is_destination(t->account.trace.destination)) {
         int64_t sampling = t->account.trace.sampling;
@@ -302,7 +302,8 @@ static struct permission_list list_of(const struct codec_json_strings *texts, st
 
 /* Some JWT libraries write an empty allow list for a missing one. As in the Go server, an empty list
  * therefore denies everything only if it is for publishing and there is also a deny rule. */
-static struct permission_rules rules_of(const struct claim_rules *r, struct permission_entry **room)
+static struct permission_rules convert_permission_rules(const struct claim_rules *r,
+                                                        struct permission_entry **room)
 {
     bool any = r->allow.count + r->deny.count > 0;
     return (struct permission_rules){.allow = list_of(&r->allow, room),
@@ -338,8 +339,8 @@ struct permissions *claimed_permissions(const struct claim_permissions *p, enum 
         return NULL;
     struct permission_entry *items = must_calloc(count_rules(p) + 1, sizeof *items), *room = items;
     struct permissions_config config = {.seed = seed, .responses = p->has_responses};
-    config.publish = rules_of(&p->publish, &room);
-    config.subscribe = rules_of(&p->subscribe, &room);
+    config.publish = convert_permission_rules(&p->publish, &room);
+    config.subscribe = convert_permission_rules(&p->subscribe, &room);
     config.subscribe.restricted = false;
     config.max_responses = p->responses.max;
     config.response_ns = p->responses.ttl;

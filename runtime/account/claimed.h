@@ -33,8 +33,8 @@ bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX]);
  * so that everything is allowed. NULL without *none means an invalid rule. `seed` is random. */
 struct permissions *claimed_permissions(const struct claim_permissions *p, enum callout_role role,
                                         uint64_t seed, bool *none);
-/* Returns the role of the account's user with this key, which is empty for a user that an auth callout
- * service has admitted. */
+/* Returns the relation of the user with the public key `user` to the account's auth callout service. Pass an
+ * empty key for a user that the service has admitted. */
 enum callout_role claimed_callout_role(const struct account_claims *a, slice user);
 /* Marks new permissions, which may be NULL, if the user JWT has GRANTS_TAG. */
 void claimed_mark_grants(struct permissions *p, const struct jwt *user);

@@ -258,7 +258,7 @@ static bool may_use_consumer(const struct permissions *p, slice ack)
             codec_out_put(&pattern, consumer);
         }
         codec_out_put(&pattern, slice_str(calls[i / 2].after));
-        if (codec_out_ok(&pattern) && permissions_publish_some(p, codec_out_slice(&pattern)))
+        if (codec_out_ok(&pattern) && permissions_may_publish_within(p, codec_out_slice(&pattern)))
             return true;
     }
     return false;

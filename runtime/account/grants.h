@@ -40,8 +40,8 @@ enum { GRANT_NAME_MAX = 1024 }; /* bytes */
 /* A user JWT with this tag has lists that were made from grants. */
 #define GRANTS_TAG "midge.grants"
 
-/* The lists of a few grants make a user JWT longer than the default max_control_line. This is the default
- * max_connect_line of a server that takes JWTs. */
+/* The default max_connect_line of a server that accepts JWTs. It exceeds the default max_control_line,
+ * because a user JWT with the allow lists of a few grants is already longer than that. */
 enum { GRANTS_CONNECT_MAX = 64 << 10 };
 
 struct grant {
@@ -61,18 +61,19 @@ bool grants_expand(const struct grant *grants, size_t count, struct permissions_
  */
 bool grants_has_own_inbox(const struct permissions_config *);
 
-/* Returns whether a message with this subject and reply subject is a consumer's delivery to an inbox, which
- * the user has lost the right to. A pull request or push consumer can outlast the grant that allowed it, so
- * each delivery is checked if it is marked, or if principal_must_check_deliveries says so. The permissions
- * may be NULL. */
+/* Returns whether the message is a consumer's delivery to an inbox, and the user may no longer read from that
+ * consumer. A pull request or push consumer can outlast the grant that allowed it. Call this for a delivery
+ * whose ack subject is marked (see GRANTS_HEADER), or if principal_must_check_deliveries returns true. The
+ * permissions may be NULL. */
 bool grants_withhold_delivery(const struct permissions *, slice subject, slice reply);
 
 /* The server of a user with grants adds this header to that user's pulls, and to its requests to create a
  * consumer. The consumer then *marks* its deliveries: the last number of their ack subjects gets a leading
- * zero. Every server checks a marked delivery, even if it has never seen a grant. */
+ * zero. Every server checks a marked delivery with grants_withhold_delivery, even if it has never seen a
+ * grant. */
 #define GRANTS_HEADER "Midge-Granted"
 
-static inline bool grants_delivery_is_marked(slice reply)
+static inline bool grants_delivery_needs_check(slice reply)
 {
     size_t at = reply.len;
     while (at > 0 && reply.ptr[at - 1] != '.')

@@ -6,7 +6,8 @@
 #include <stdbool.h>
 
 struct hardening {
-    /* Each key has three values: `true` sets the first field, `false` the second, and the default neither. */
+    /* Each of these two keys has three states. True sets the check_ field (strict checks), false sets the
+     * ignore_ field (no checks), and an absent key sets neither (the default checks). */
     bool check_targets, ignore_targets;
     bool check_reads, ignore_reads;
     bool require_callout_permissions;

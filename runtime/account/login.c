@@ -62,7 +62,7 @@ static enum login_verdict find_account(struct judge *j)
 {
     struct trust *trust = accounts_trust(j->table);
     slice name = login_account(j->user);
-    if (!trust_admits(trust, name)) {
+    if (!trust_allows_account(trust, name)) {
         trust_count_refusals(trust, 1);
         snprintf(j->note, LOGIN_NOTE_MAX, "Account %.*s not listed as operator pinned account",
                  (int)slice_first(name, 100).len, (const char *)slice_ptr(name));
@@ -75,9 +75,9 @@ static enum login_verdict find_account(struct judge *j)
         refuse(j, "Account JWT has expired"); /* It may have been renewed. */
         return LOGIN_UNKNOWN;
     }
-    if (!trust_key_has_signed(trust, j->account))
+    if (!trust_operator_has_signed(trust, j->account))
         return refuse(j, "Account JWT not signed by trusted operator");
-    return j->ask->before != NULL || trust_valid_key_has_signed(trust, j->account, j->ask->now)
+    return j->ask->before != NULL || trust_valid_operator_has_signed(trust, j->account, j->ask->now)
                ? LOGIN_OK
                : refuse(j, "Operator JWT has expired");
 }
@@ -169,8 +169,8 @@ static bool has_lost_signer(const struct judge *j)
     const struct jwt *before = j->account_before;
     if (before == NULL || before == j->account || slice_eq(j->user->issuer, j->account->key_id))
         return false;
-    const struct claim_signer *was = jwt_signer(before, j->user->issuer),
-                              *is = jwt_signer(j->account, j->user->issuer);
+    const struct claim_signer *was = jwt_find_signing_key(before, j->user->issuer),
+                              *is = jwt_find_signing_key(j->account, j->user->issuer);
     return is == NULL || was == NULL || is->scoped != was->scoped || !slice_eq(is->scope, was->scope);
 }
 

@@ -21,8 +21,8 @@ struct login {
     /* The JWT that a user of an account's auth callout presented, and the claims by which it was judged, or
      * NULL. The login lasts only while both JWTs are valid. */
     struct jwt *presented, *presented_account;
-    /* The user name or NKey that a client of the configured auth callout has sent, or NULL. A reload may
-     * require a proxy of that user. */
+    /* The user name or NKey that the client sent before the configured auth callout admitted it, or NULL. It
+     * is kept because a reload may require that user to connect through a proxy. */
     char *claimed;
     /* The fingerprint of the rule that admitted an OIDC token, or 0. Such a login has only this and
      * `expires`. */

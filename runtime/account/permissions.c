@@ -15,7 +15,7 @@
 
 /* ---- compiling ---- */
 
-/* Returns false if a pattern has too many tokens or is invalid. For an invalid one it sets *bad. */
+/* Returns false if a pattern has too many tokens, or if an entry is invalid, which is then stored in *bad. */
 static bool compile_list(const struct permission_list *list, struct subject_set **out, slice *bad)
 {
     *out = subject_set_new();
@@ -41,7 +41,7 @@ static bool is_inbox(slice subject)
     return slice_starts(subject, SLICE_LIT("_INBOX")) || slice_starts(subject, SLICE_LIT("_R_."));
 }
 
-static bool names_application_subjects(slice entry)
+static bool is_entry_for_user_data(slice entry)
 {
     return entry.ptr[0] == '$'
                ? slice_starts(entry, SLICE_LIT("$KV.")) || slice_starts(entry, SLICE_LIT("$O.")) ||
@@ -55,7 +55,7 @@ static bool is_own_inbox(slice entry)
            (!slice_starts(entry, SLICE_LIT("_INBOX.")) || permissions_is_single_inbox_pattern(entry));
 }
 
-/* The list must be valid. If no entry is wanted, *out stays NULL. */
+/* Compiles the entries that `is_wanted` accepts. The list must be valid. Without any, *out stays NULL. */
 static void compile_selected_entries(const struct permission_list *list, bool (*is_wanted)(slice entry),
                                      bool with_queues, struct subject_set **out)
 {
@@ -85,7 +85,7 @@ static bool compile_rules(const struct permission_rules *rules, struct compiled_
     if (rules->deny.count > 0 && !compile_list(&rules->deny, &out->deny, bad))
         return false;
     compile_selected_entries(&rules->allow, starts_with_dollar, false, &out->named);
-    compile_selected_entries(&rules->deny, names_application_subjects, true, &out->deny_data);
+    compile_selected_entries(&rules->deny, is_entry_for_user_data, true, &out->deny_data);
     return true;
 }
 
@@ -175,7 +175,7 @@ bool permissions_have_subscribe_deny(const struct permissions *p)
     return p != NULL && p->subscribe.deny != NULL;
 }
 
-bool permissions_deny_application_subjects(const struct permissions *p)
+bool permissions_have_deny_for_user_data(const struct permissions *p)
 {
     return p != NULL && p->hiding_entry.len > 0;
 }
@@ -185,7 +185,7 @@ void permissions_write_subscribe_denies(const struct permissions *p, slice queue
     subject_set_write_patterns(p->subscribe.deny, queue, out);
 }
 
-bool permissions_name_reply(const struct permissions *p, slice subject)
+bool permissions_reply_subjects_cover(const struct permissions *p, slice subject)
 {
     return p != NULL && p->replies != NULL && subject.len > 0 &&
            subject_set_covers(p->replies, subject, SLICE_EMPTY);
@@ -196,7 +196,7 @@ static int64_t or_default(int64_t value, int64_t fallback)
     return value == 0 ? fallback : value;
 }
 
-/* Peers and stored rules treat an empty allow list as a missing one, so a deny entry replaces it. */
+/* Other servers and stored rules read an empty allow list as "allow all", so this denies ">" instead. */
 static struct permission_rules replace_empty_allow_by_deny_all(struct permission_rules rules)
 {
     static const struct permission_entry everything = {{(const uint8_t *)">", 1}, {NULL, 0}};
@@ -315,7 +315,8 @@ slice permissions_find_deny(const struct permissions *p, bool publish, slice pat
     return find_overlap(spares_servers ? r->deny_data : r->deny, pattern);
 }
 
-/* An entry such as "$JS.ACK.>" never overlaps, because its second token is not a JetStream domain. */
+/* Returns whether the allow entry overlaps `pattern`, which begins with "$JS.*.API.". Returns false for an
+ * entry such as "$JS.ACK.>", because ACK is not a domain. */
 static bool overlaps_domain_api_pattern(slice entry, slice pattern)
 {
     static const char *const beside_api[] = {"$JS.ACK.", "$JS.FC.", "$JS.EVENT.", "$JS.SNAPSHOT.",
@@ -329,12 +330,12 @@ static bool overlaps_domain_api_pattern(slice entry, slice pattern)
 
 bool permissions_allow_api_of_some_domain(const struct permissions *p, slice pattern)
 {
-    return permissions_publish_some(p, pattern) &&
+    return permissions_may_publish_within(p, pattern) &&
            (p == NULL || p->publish.allow == NULL ||
             subject_set_find_if(p->publish.allow, pattern, SLICE_EMPTY, overlaps_domain_api_pattern).len > 0);
 }
 
-bool permissions_publish_some(const struct permissions *p, slice pattern)
+bool permissions_may_publish_within(const struct permissions *p, slice pattern)
 {
     return p == NULL ||
            ((p->publish.allow == NULL || subject_set_overlaps(p->publish.allow, pattern, SLICE_EMPTY)) &&
@@ -478,8 +479,9 @@ bool permissions_is_single_inbox_pattern(slice pattern)
            !(codec_subject_token(&rest, &token) && codec_subject_has_wildcard(token));
 }
 
-/* Deliveries to such a subscription are filtered. The entry `foo.*` denies only a part of `foo.>`. */
-static bool is_denied_in_part(const struct permissions *p, slice subject, slice queue)
+/* Returns whether a subscription that ends in ">" is allowed, and the deny list does not cover all of it:
+ * `foo.*` denies only a part of `foo.>`. */
+static bool is_wildcard_partly_allowed(const struct permissions *p, slice subject, slice queue)
 {
     return subject.len > 0 && subject.ptr[subject.len - 1] == '>' && codec_subject_has_wildcard(subject) &&
            reply_prefix_strip(subject).len == subject.len && is_in_allow_list(p, subject, queue) &&
@@ -488,7 +490,7 @@ static bool is_denied_in_part(const struct permissions *p, slice subject, slice 
 
 bool permissions_subscribe(const struct permissions *p, slice subject, slice queue)
 {
-    return permissions_receive(p, subject, queue) || is_denied_in_part(p, subject, queue);
+    return permissions_receive(p, subject, queue) || is_wildcard_partly_allowed(p, subject, queue);
 }
 
 bool permissions_subscribe_part(const struct permissions *p, slice subject, slice queue)
@@ -560,10 +562,10 @@ bool permissions_hides_mqtt(const struct permissions *p, slice subject, slice qu
 
 /* ---- stored messages ---- */
 
-bool permissions_deny_stored_subject(const struct permissions *p, slice subject, slice queue)
+bool permissions_is_stored_subject_denied(const struct permissions *p, slice subject, slice queue)
 {
     return !permissions_deliver(p, subject, queue) ||
-           (permissions_deny_application_subjects(p) &&
+           (permissions_have_deny_for_user_data(p) &&
             (is_inbox(subject) || permissions_hides_mqtt(p, subject, queue)));
 }
 
@@ -572,8 +574,9 @@ bool permissions_begins_with_wildcard(slice pattern)
     return slice_eq_str(pattern, ">") || slice_eq_str(pattern, "*") || slice_starts(pattern, SLICE_LIT("*."));
 }
 
-/* A leading wildcard normally stands for an application's token. Deny entries for the servers' own subjects
- * and for inboxes are then skipped if `is_vague` is set or the second token is in lower case. */
+/* The search skips the deny entries for system subjects and inboxes if the pattern seems to mean only
+ * application subjects. That is so if it begins with a wildcard, and either the caller says so (`is_vague`)
+ * or its second token starts in lower case. */
 slice permissions_find_deny_for_stored_subjects(const struct permissions *p, slice pattern, bool is_vague)
 {
     slice rest = pattern, first, second = SLICE_EMPTY;
@@ -582,7 +585,7 @@ slice permissions_find_deny_for_stored_subjects(const struct permissions *p, sli
     const bool is_wild = permissions_begins_with_wildcard(pattern),
                is_lower = second.len > 0 && second.ptr[0] >= 'a' && second.ptr[0] <= 'z';
     const slice entry = permissions_find_deny(p, false, pattern, is_wild && (is_vague || is_lower));
-    if (entry.len > 0 || !permissions_deny_application_subjects(p))
+    if (entry.len > 0 || !permissions_have_deny_for_user_data(p))
         return entry;
     if (is_inbox(pattern) || (is_wild && !is_vague && codec_subject_has_wildcard(second)))
         return p->hiding_entry;
@@ -594,7 +597,7 @@ slice permissions_find_deny_for_stored_subjects(const struct permissions *p, sli
     return slice_starts(pattern, SLICE_LIT("$MQTT.")) ? p->hiding_entry : SLICE_EMPTY;
 }
 
-bool permissions_overlap_reply_subjects(const struct permissions *p, slice pattern)
+bool permissions_has_reply_rule_for(const struct permissions *p, slice pattern)
 {
     return find_overlap(p->replies, pattern).len > 0;
 }

@@ -30,13 +30,12 @@ struct permission_list {
 struct permission_rules {
     struct permission_list allow;
     struct permission_list deny;
-    bool restricted; /* An empty allow list allows nothing. Otherwise it counts as a missing one. */
+    bool restricted; /* If set, an empty allow list allows nothing; otherwise it allows all. */
 };
 
 enum {
     PERMISSIONS_RESPONSES_DEFAULT = 1,
-    /* Above this many recorded reply subjects, stale ones are dropped. Without allow_responses it is a cap.
-     */
+    /* Stale reply subjects are pruned above this count. Without allow_responses it is also the maximum. */
     PERMISSIONS_REPLIES_PRUNE = 4096,
     PERMISSIONS_REPLIES_MAX = 65536,     /* beyond it the oldest record is dropped ... */
     PERMISSIONS_REPLIES_BYTES = 4 << 20, /* ... and when their subjects are longer than this together */
@@ -75,8 +74,8 @@ slice permissions_json(const struct permissions *p);
 bool permissions_have_grants(const struct permissions *p);
 /* Sets that mark on permissions that no other thread has seen yet. */
 void permissions_mark_grants(struct permissions *p);
-/* [any] Returns whether an entry of `reply_subjects` covers the pattern. p may be NULL. */
-bool permissions_name_reply(const struct permissions *p, slice subject);
+/* [any] Returns whether an entry of the user's `reply_subjects` setting covers `subject`. p may be NULL. */
+bool permissions_reply_subjects_cover(const struct permissions *p, slice subject);
 /* [any] Returns the first inbox prefix that the subscribe list allows, if it does not allow "_INBOX" itself,
  * and otherwise an empty slice. The permissions own it, and may be NULL. */
 slice permissions_inbox_prefix(const struct permissions *p);
@@ -92,16 +91,16 @@ void permissions_cache_free(struct permissions_cache *c);
 bool permissions_publish(const struct permissions *p, struct permissions_cache **cache, slice subject);
 /* [any] Returns whether one allow entry covers the whole pattern, and no deny entry overlaps it. */
 bool permissions_publish_all(const struct permissions *p, slice pattern);
-/* [any] The deny list is ignored. */
+/* [any] Returns whether the publish allow list covers the whole pattern. The deny list is ignored. */
 bool permissions_publish_allow_covers(const struct permissions *p, slice pattern);
 /* [any] Returns an entry of the publish or subscribe deny list that overlaps the pattern, or an empty slice.
  * `spares_servers` skips the entries for inboxes and the servers' own subjects, such as "$SYS.>". The
  * permissions own the result. */
 slice permissions_find_deny(const struct permissions *p, bool publish, slice pattern, bool spares_servers);
 /* [any] Returns whether an allow entry overlaps the pattern, and no deny entry covers it. */
-bool permissions_publish_some(const struct permissions *p, slice pattern);
-/* [any] Like permissions_publish_some, for a pattern that begins with "$JS.*.API.". An entry such as
- * "$JS.ACK.>" names no domain, and so does not count. Takes time in proportion to the allow list. */
+bool permissions_may_publish_within(const struct permissions *p, slice pattern);
+/* [any] Like permissions_may_publish_within, for a pattern that begins with "$JS.*.API.". Allow entries like
+ * "$JS.ACK.>" are ignored, as ACK is no domain. The time is linear in the allow list's length. */
 bool permissions_allow_api_of_some_domain(const struct permissions *p, slice pattern);
 /* [any] Returns whether the user may publish to `local`, which is another name for the subject, and no deny
  * entry refuses the subject itself. An empty `local` gives false. */
@@ -124,7 +123,7 @@ bool permissions_reserved_reply(slice reply);
 
 /* ---- responses ---- */
 
-/* The reply subjects that a connection may answer or pass on, under its lock. Start with {0}. */
+/* The reply subjects that a connection may answer or reuse, under its outbox lock. Start with {0}. */
 struct permissions_replies {
     struct table table;                        /* private: hashed with the seed of the permissions ... */
     size_t bytes;                              /* of the subjects */
@@ -140,10 +139,10 @@ bool permissions_tracks_replies(const struct permissions *p);
 /* [any] Returns whether permissions_note_reply would record the reply subject. p may be NULL. */
 bool permissions_would_record_reply(const struct permissions *p, slice reply);
 
-/* [any, under the connection's lock] Records that the connection receives a message with this reply subject,
- * and so may respond there. Each further request with the same reply subject adds its own allowance and
- * restarts the timeout. Without allow_responses, it records only an inbox that the user could not otherwise
- * use as a reply subject, for permissions_may_forward_reply. `now` is monotonic. */
+/* [any, under the connection's lock] Records that the connection receives a request with this reply subject,
+ * and so may respond there. Each further request with that subject allows more responses and restarts the
+ * timeout. Without allow_responses, only permissions_may_forward_reply reads the record, and none is made for
+ * an inbox that the user may use anyway. `now` is monotonic. */
 void permissions_note_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
                             int64_t now);
 
@@ -155,8 +154,8 @@ bool permissions_respond(const struct permissions *p, struct permissions_replies
 bool permissions_could_respond(const struct permissions *p, struct permissions_replies *r, slice subject,
                                int64_t now);
 
-/* [under the connection's lock] Returns whether the connection has lately received this reply subject, and
- * has not passed it on since. With `count`, a true result counts as passing it on. */
+/* [under the connection's lock] Returns whether the connection has recently received a request with this
+ * reply subject, and has not forwarded it yet. With `count`, a true result is recorded as a forward. */
 bool permissions_may_forward_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
                                    int64_t now, bool count);
 
@@ -171,9 +170,9 @@ bool permissions_receive(const struct permissions *p, slice subject, slice queue
  * `foo.*` accepts `foo.>`, whose messages must then be checked (permissions_needs_filter). */
 bool permissions_subscribe(const struct permissions *p, slice subject, slice queue);
 
-/* [any] Returns whether the subject is an inbox that may be another user's, and this user may not read
- * everything. Only a subscription for which permissions_is_single_inbox_pattern holds may then receive the
- * message. Libraries choose a random second token, which keeps their replies apart. */
+/* [any] Returns whether the subject may be another user's inbox, and this user's reading is restricted. If
+ * so, the message goes only to subscriptions that pass permissions_is_single_inbox_pattern. That separates
+ * users, because client libraries choose a random second token for their inboxes. */
 bool permissions_inbox_may_be_foreign(const struct permissions *p, slice subject);
 /* Returns whether the pattern is an inbox without a wildcard as its second token. */
 bool permissions_is_single_inbox_pattern(slice pattern);
@@ -185,10 +184,10 @@ bool permissions_is_single_inbox_pattern(slice pattern);
 bool permissions_have_subscribe_deny(const struct permissions *p);
 /* [any] Returns whether the subscribe deny list has an entry without a queue that covers more than inboxes
  * and the servers' own subjects. */
-bool permissions_deny_application_subjects(const struct permissions *p);
+bool permissions_have_deny_for_user_data(const struct permissions *p);
 struct codec_out;
-/* [any] Appends a space and the subject of each subscribe deny entry that applies to this queue, which may be
- * empty. The list must exist. */
+/* [any] Appends a space and the subject of each subscribe deny entry that applies to the queue group `queue`,
+ * which is empty for a plain subscription. `p` must have a subscribe deny list. */
 void permissions_write_subscribe_denies(const struct permissions *p, slice queue, struct codec_out *out);
 
 /* [any] Also returns true for a plain subscription with wildcards of which the allow list admits only a part.
@@ -217,16 +216,16 @@ bool permissions_hides_mqtt(const struct permissions *p, slice subject, slice qu
 
 /* ---- stored messages ---- */
 
-/* [any] Returns whether the deny list hides a message that is stored under this subject. With
- * permissions_deny_application_subjects, MQTT's messages are judged by their topic. Stored inboxes and MQTT's
- * other records can hold any payload, and are then hidden too. */
-bool permissions_deny_stored_subject(const struct permissions *p, slice subject, slice queue);
-/* [any] Returns a deny entry that hides a stored subject of the pattern, or an empty slice. With `is_vague`,
- * a leading wildcard does not stand for inboxes or the servers' own subjects. The permissions own the result.
- */
+/* [any] Returns whether the subscribe deny list hides a stream's message with this subject. If the list
+ * denies application subjects, stored MQTT messages are checked by their topic, and messages on inboxes and
+ * other MQTT records are always hidden, because they may hold any payload. */
+bool permissions_is_stored_subject_denied(const struct permissions *p, slice subject, slice queue);
+/* [any] Returns a subscribe deny entry that hides some stream messages that match the pattern, or an empty
+ * slice. If `is_vague` is set, a leading wildcard is taken to mean application subjects only, not inboxes or
+ * system subjects. The permissions own the result. */
 slice permissions_find_deny_for_stored_subjects(const struct permissions *p, slice pattern, bool is_vague);
 /* [any] Returns whether an entry of the user's `reply_subjects` setting overlaps the pattern. */
-bool permissions_overlap_reply_subjects(const struct permissions *p, slice pattern);
+bool permissions_has_reply_rule_for(const struct permissions *p, slice pattern);
 bool permissions_begins_with_wildcard(slice pattern);
 
 /* ---- for the log ---- */

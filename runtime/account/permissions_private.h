@@ -25,8 +25,8 @@ struct permissions {
     struct codec_out inbox_prefix;
     bool has_grants;
     bool guards_inboxes;             /* see permissions_inbox_may_be_foreign */
-    struct subject_set *own_inboxes; /* the subscribe entries that name an inbox prefix; NULL: none */
-    slice hiding_entry;              /* a deny_data entry for subscribing that has no queue group, or empty */
+    struct subject_set *own_inboxes; /* The subscribe allow entries for the user's own inboxes, or NULL. */
+    slice hiding_entry;              /* an entry of subscribe.deny_data without a queue group, or empty */
     bool names_shared_inbox;         /* The user may publish or subscribe to all of "_INBOX.>". */
     uint64_t seed;
     bool responses;

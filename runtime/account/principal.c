@@ -50,7 +50,7 @@ static bool may_use_imported_jetstream(const struct share *share, const struct p
     for (size_t i = 0; share != NULL && i < share->service_count; i++) {
         const struct service_import *import = &share->services[i];
         if (!import->exporter->account->system && slice_starts(import->subject, SLICE_LIT("$JS.")) &&
-            permissions_publish_some(perms, import->local))
+            permissions_may_publish_within(perms, import->local))
             return true;
     }
     return false;
@@ -279,25 +279,27 @@ static bool lacks_proxy(const struct accounts *t, const char *claimed)
     return u != NULL && u->proxy_required;
 }
 
-/* A user that the configured auth callout service let in is in no table. The service's decision holds for as
- * long as its key is still the configured issuer, the account exists, the configuration demands no proxy, and
- * any default permissions that the user has got are unchanged. */
-static bool callout_holds(const struct principal *p, const struct accounts *t, const struct login *login)
+/* Returns whether a login through the configured auth callout is still valid. It is if the issuer and the
+ * account are unchanged, its algorithms are still allowed, the user needs no proxy, and any default
+ * permissions that it received are unchanged. */
+static bool is_callout_login_valid(const struct principal *p, const struct accounts *t,
+                                   const struct login *login)
 {
     const struct callout_config *callout = accounts_callout(t);
     return callout != NULL && jwt_is_signed_by(login->user, callout->issuer) &&
            accounts_allow_algorithms(t, login->user->algorithms) && !lacks_proxy(t, login->claimed) &&
            accounts_find(t, p->account->name) == p->account &&
            (claimed_has_rules(&login->user->user.limits.permissions) ||
-            are_permissions_equal(p->perms, accounts_callout_permissions(t, p->account)));
+            are_permissions_equal(p->perms, accounts_callout_default_perms(t, p->account)));
 }
 
-/* Returns whether the account of a user JWT still has the claims by which that JWT was judged. A reload may
- * also have made its operator strict, or have refused an algorithm. */
-static bool is_unchanged(const struct accounts *t, const struct jwt *user, const struct jwt *account)
+/* Returns whether `account`, against which the user JWT was validated, is still the account's current JWT. It
+ * also rechecks the signer and the algorithm, because a reload may have restricted either. */
+static bool is_account_jwt_current(const struct accounts *t, const struct jwt *user,
+                                   const struct jwt *account)
 {
     const struct claim_signer *signer;
-    return account != NULL && trust_admits(accounts_trust(t), login_account(user)) &&
+    return account != NULL && trust_allows_account(accounts_trust(t), login_account(user)) &&
            accounts_claims(t, login_account(user)) == account &&
            trust_account_key_has_signed(accounts_trust(t), account, user, &signer) &&
            accounts_allow_algorithms(t, 1u << nkey_alg_of(user->key));
@@ -312,14 +314,14 @@ static enum principal_review review(const struct principal *p, const struct acco
     if (principal_oidc_login(p) != NULL)
         return PRINCIPAL_AUTHENTICATE; /* Its user is in no table. */
     if (accounts_trust(t) != NULL)
-        return login != NULL && is_unchanged(t, login->user, login->account) &&
+        return login != NULL && is_account_jwt_current(t, login->user, login->account) &&
                        (login->presented == NULL ||
-                        is_unchanged(t, login->presented, login->presented_account)) &&
+                        is_account_jwt_current(t, login->presented, login->presented_account)) &&
                        accounts_find(t, p->account->name) == p->account
                    ? PRINCIPAL_STAYS
                    : PRINCIPAL_AUTHENTICATE;
     if (login != NULL && login->called_out)
-        return callout_holds(p, t, login) ? PRINCIPAL_STAYS : PRINCIPAL_GONE;
+        return is_callout_login_valid(p, t, login) ? PRINCIPAL_STAYS : PRINCIPAL_GONE;
     return accounts_moved(t, claim->user, claim->nkey, p->account) ? PRINCIPAL_GONE : PRINCIPAL_AUTHENTICATE;
 }
 

@@ -20,7 +20,7 @@ struct principal {
     struct permissions *perms; /* a reference; NULL: everything is allowed */
     struct permissions_cache *publish_cache;
     struct reply_memo *reply_memo;      /* caches checks of reply subjects (delivery/targets.h), or NULL */
-    struct permissions_replies replies; /* the reply subjects that it may answer or pass on */
+    struct permissions_replies replies; /* the reply subjects that the user may respond to or forward */
     struct principal_login *login;      /* private; NULL: it logged in without a JWT */
     struct rate_gate *rate;             /* NULL: no rate limit applies */
     uint64_t judged_by;                 /* the generation of the accounts that it was last checked against */
@@ -32,7 +32,7 @@ struct principal {
     bool denies_reading;         /* caches permissions_have_subscribe_deny(perms); same lock as `perms` */
     atomic_uint withheld_logged; /* delivery/withheld.h */
     uint32_t max_subs;           /* The subscription limit. 0 means no limit, unless `no_subs` is set. */
-    bool has_second_password;    /* The login has used its user's second password. */
+    bool has_second_password;    /* The login matched the second entry of the user's `password` list. */
     bool no_subs;                /* The user's or the account's JWT allows no subscription at all. */
 };
 
@@ -89,9 +89,8 @@ struct principal_user {
     struct rate_limit rate;
 };
 
-/* [online] Sets the rate limits of a principal that has an account, and ends the connection's pause if they
- * have changed. `user` counts only if it logged in without a JWT, and may then be NULL for an anonymous one.
- */
+/* [online] Sets the rate limits of a principal that has an account. If they change, a paused connection
+ * resumes. `user` is ignored after a JWT login, and is NULL for an anonymous user. */
 void principal_set_rate(struct principal *p, struct net_conn *c, const struct accounts *t,
                         const struct principal_user *user);
 /* Removes the rate limits. Call it before the principal leaves its account. */
@@ -118,8 +117,8 @@ bool principal_finish_input(struct principal *p, struct net_conn *c);
 typedef void (*principal_expired_fn)(void *ctx, bool account);
 
 /* Replaces the principal's login, takes ownership of the new one, and calls `expired` on the loop when it
- * expires. In the last second, input that a rate limit has delayed passes at once. A login without a user JWT
- * or an OIDC rule only ends the previous login. */
+ * expires. In the last second before that, rate limits no longer delay input. If `login` has neither a user
+ * JWT nor an OIDC rule, the call only ends the previous login. */
 void principal_begin_login(struct principal *p, struct net_conn *c, struct env *env, struct login *login,
                            principal_expired_fn expired, void *ctx);
 void principal_end_login(struct principal *p, struct net_loop *loop);

@@ -8,7 +8,7 @@
 
 struct proxy_key {
     struct nkey_public key;
-    char text[PROXY_KEY_TEXT]; /* the key's ID; empty if its algorithm is refused */
+    char text[PROXY_KEY_TEXT]; /* the key's ID; empty if its algorithm is not allowed */
 };
 
 struct proxies {

@@ -12,8 +12,8 @@
 
 struct proxies;
 
-/* Returns a set of public nkeys of any kind. Invalid keys are skipped. A key whose algorithm is in the set
- * `refused` (identity/jwt.h) counts, but is not trusted. */
+/* Returns a set of public nkeys of any kind. Invalid keys are skipped. A key whose algorithm is in the bit
+ * set `refused` (identity/jwt.h) is counted as a proxy, but its signatures are never accepted. */
 struct proxies *proxies_new(const slice *keys, size_t count, unsigned refused);
 struct proxies *proxies_ref(struct proxies *p);
 void proxies_unref(struct proxies *p); /* NULL is fine */
@@ -22,7 +22,7 @@ size_t proxies_count(const struct proxies *p);
 /* Returns whether the key is in the set. */
 bool proxies_has(const struct proxies *p, const char *key);
 /* Returns the ID of the first key that verifies the signature, or NULL. This takes 0.1 ms for each key, so
- * run it as a job. */
+ * call it in a pool job. */
 const char *proxies_signer(const struct proxies *p, slice message, slice sig);
 
 #endif

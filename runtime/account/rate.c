@@ -110,7 +110,7 @@ static bool keep_if_used(void *now, struct table_link *link)
 }
 
 /* Returns the user's token bucket, and counts one more connection that uses it. The caller holds the lock. */
-static struct user_bucket *join_user(struct rate_buckets *b, slice name, int64_t now)
+static struct user_bucket *acquire_user_bucket(struct rate_buckets *b, slice name, int64_t now)
 {
     struct user_bucket *u = table_get(&b->users, name);
     if (u == NULL) {
@@ -150,7 +150,7 @@ static bool same_limit(const struct rate_limit *a, const struct rate_limit *b)
 /* Attaches the gate to that user's bucket, or to its own for an empty name. The lock is held. */
 static void change_user(struct rate_gate *g, slice name, int64_t now)
 {
-    struct user_bucket *u = name.len == 0 ? NULL : join_user(g->buckets, name, now);
+    struct user_bucket *u = name.len == 0 ? NULL : acquire_user_bucket(g->buckets, name, now);
     if (g->user != NULL)
         g->user->gates--;
     g->user = u;

@@ -57,9 +57,9 @@ struct rate_view {
 
 struct rate_gate;
 
-/* Sets a connection's limits. Creates *gate, or frees it and stores NULL if neither limit applies. An empty
- * `user` gives the connection a bucket of its own. After a change the message that waits is judged again, and
- * *changed is true. */
+/* Sets a connection's rate limits. Creates its limiter *gate, or frees it and stores NULL if neither limit
+ * applies. An empty `user` gives the connection a token bucket of its own. If the limits differ from the old
+ * ones, *changed is true, and a delayed message is checked against the new ones. */
 void rate_gate_set(struct rate_gate **gate, struct rate_buckets *b, slice user,
                    const struct rate_limit *user_limit, const struct rate_limit *account_limit, int64_t now,
                    bool *changed);

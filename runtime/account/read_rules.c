@@ -73,8 +73,8 @@ bool read_rules_cover(slice rules, slice pattern)
     return rules.len == 0;
 }
 
-void read_rules_select(slice rules, bool (*is_wanted)(const void *ctx, slice pattern), const void *ctx,
-                       struct codec_out *out)
+void read_rules_copy_if(slice rules, bool (*is_wanted)(const void *ctx, slice pattern), const void *ctx,
+                        struct codec_out *out)
 {
     for (struct rule r; take_rule(&rules, &r);) {
         if (is_wanted(ctx, r.pattern))

@@ -22,7 +22,7 @@ bool read_rules_are_valid(slice rules);
 bool read_rules_admit(slice rules, slice subject);
 /* Returns whether one rule admits all subjects of the pattern, and no earlier rule denies any. */
 bool read_rules_cover(slice rules, slice pattern);
-void read_rules_select(slice rules, bool (*is_wanted)(const void *ctx, slice pattern), const void *ctx,
-                       struct codec_out *);
+void read_rules_copy_if(slice rules, bool (*is_wanted)(const void *ctx, slice pattern), const void *ctx,
+                        struct codec_out *);
 
 #endif

@@ -1,4 +1,4 @@
-/* Records the reply subjects that a connection has received, and so may respond to or forward. */
+/* Records the reply subjects that a connection has received. It may answer them, or use them as its own. */
 #include "account/permissions_private.h"
 
 #include "base/duration.h"
@@ -14,7 +14,7 @@ struct permissions_reply {
     struct permissions_reply *older, *newer;
     int64_t since;
     int64_t used;      /* responses so far, less the allowance of each further request with this subject */
-    uint32_t forwards; /* requests with this reply subject that the connection has not passed on */
+    uint32_t forwards; /* How many more times the client may pass this subject on as a request's reply. */
     uint32_t len;
     uint8_t subject[];
 };
@@ -104,15 +104,15 @@ static void renew(const struct permissions *p, struct permissions_replies *r, st
     list_add(r, e);
 }
 
-/* Returns whether the reply subject is an inbox that a user without allow_responses may always use. */
-static inline bool is_ordinary_inbox(const struct permissions *p, slice reply)
+/* Returns whether the reply subject needs no record: the user lacks allow_responses and may use any inbox. */
+static inline bool is_inbox_allowed_without_record(const struct permissions *p, slice reply)
 {
     return !p->responses && p->names_shared_inbox && slice_starts(reply, SLICE_LIT("_INBOX."));
 }
 
 bool permissions_would_record_reply(const struct permissions *p, slice reply)
 {
-    if (p == NULL || is_ordinary_inbox(p, reply))
+    if (p == NULL || is_inbox_allowed_without_record(p, reply))
         return false;
     if (p->responses)
         return !permissions_publish_static(p, reply);
@@ -141,11 +141,11 @@ static __attribute__((noinline)) void note(const struct permissions *p, struct p
     r->bytes += reply.len;
 }
 
-/* The slow path is a separate function, because most requests return at the first condition. */
+/* Most reply subjects need not be recorded, so the slow path is in `note`, which is never inlined. */
 void permissions_note_reply(const struct permissions *p, struct permissions_replies *r, slice reply,
                             int64_t now)
 {
-    if (p != NULL && !is_ordinary_inbox(p, reply))
+    if (p != NULL && !is_inbox_allowed_without_record(p, reply))
         note(p, r, reply, now);
 }
 

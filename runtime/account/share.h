@@ -86,7 +86,7 @@ struct share_export {
     int latency_sampling;
     bool allow_trace;
     bool activation;
-    bool has_empty_list; /* The export is not public, although it may have no approved account. */
+    bool has_empty_list; /* `accounts` was an empty list, so the export is not public. */
     bool closed;         /* The export is invalid, so no account may import it. */
 };
 
@@ -126,21 +126,21 @@ struct share {
     struct account *account;
     slice name;
     struct account_mappings *mappings; /* NULL: none */
-    struct subject_set *stamped;       /* the subjects that get the publisher's header, or NULL */
-    bool stamps_any_case;              /* The set is in lower case, and matches subjects in any case. */
+    struct subject_set *stamped;       /* the subjects whose messages get a stamp, or NULL */
+    bool stamps_any_case;              /* `stamped` is in lower case, and is matched in any case. */
     slice trace_dest;                  /* of messages with W3C trace headers; empty: they are not traced */
     int trace_sampling;                /* percent */
     struct share_export *service_exports, *stream_exports;
     size_t service_export_count, stream_export_count;
     struct service_import *services;
     size_t service_count;
-    uint64_t import_initials; /* a bit for each first byte of an import; see share_may_match_service_import */
+    uint64_t import_initials; /* Bit (b & 63) is set if a service import may match the first byte b. */
     struct share_stream *streams;
     size_t stream_count;
 };
 
-/* The subject must not be empty. Only its first byte is tested, and the imports that every account has from
- * the system account are ignored. */
+/* A quick filter that tests only the first byte of the subject, which must not be empty. It ignores the
+ * imports that every account has from the system account. */
 static inline bool share_may_match_service_import(const struct share *s, slice subject)
 {
     return (s->import_initials >> (subject.ptr[0] & 63) & 1) != 0;

@@ -10,7 +10,7 @@
 enum { FIRST_BYTES = 256 };
 
 /* Returns the next capacity, or 0 if its size would overflow. */
-static size_t next_cap(size_t cap, size_t needed, size_t item_size, size_t first_cap)
+static size_t next_capacity(size_t cap, size_t needed, size_t item_size, size_t first_cap)
 {
     assert(needed > cap && item_size > 0);
     size_t wanted = cap == 0 ? first_cap : 2 * cap;
@@ -20,7 +20,7 @@ static size_t next_cap(size_t cap, size_t needed, size_t item_size, size_t first
 
 void *array_grow(void *items, size_t *cap, size_t needed, size_t item_size, size_t first_cap)
 {
-    size_t wanted = next_cap(*cap, needed, item_size, first_cap);
+    size_t wanted = next_capacity(*cap, needed, item_size, first_cap);
     void *grown = wanted > 0 ? realloc(items, wanted * item_size) : NULL;
     if (grown == NULL)
         return items;
@@ -30,7 +30,7 @@ void *array_grow(void *items, size_t *cap, size_t needed, size_t item_size, size
 
 void *array_must_grow(void *items, size_t *cap, size_t needed, size_t item_size, size_t first_cap)
 {
-    *cap = next_cap(*cap, needed, item_size, first_cap);
+    *cap = next_capacity(*cap, needed, item_size, first_cap);
     if (*cap == 0)
         must_fail(0);
     return must_realloc(items, *cap * item_size);
@@ -41,7 +41,7 @@ bool array_grow_out(struct codec_out *out, size_t needed)
     return ARRAY_RESERVE(out->ptr, out->cap, needed, FIRST_BYTES);
 }
 
-bool array_must_grow_output_buffer(struct codec_out *out, size_t needed)
+bool array_grow_output_or_abort(struct codec_out *out, size_t needed)
 {
     ARRAY_MUST_RESERVE(out->ptr, out->cap, needed, FIRST_BYTES);
     return true;

@@ -23,7 +23,7 @@ void *array_must_grow(void *items, size_t *cap, size_t needed, size_t item_size,
 #define ARRAY_RESERVE(items, cap, needed, first_cap) \
     ((needed) <= (cap) ||                            \
      ((items) = array_grow((items), &(cap), (needed), sizeof *(items), (first_cap)), (needed) <= (cap)))
-/* Like ARRAY_RESERVE, for an array whose size the code bounds. It ends the process on failure (must.h). */
+/* Like ARRAY_RESERVE, but ends the process on failure. Use it only for arrays of bounded size (must.h). */
 #define ARRAY_MUST_RESERVE(items, cap, needed, first_cap) \
     ((void)((needed) <= (cap) ||                          \
             ((items) = array_must_grow((items), &(cap), (needed), sizeof *(items), (first_cap)))))
@@ -32,13 +32,13 @@ void *array_must_grow(void *items, size_t *cap, size_t needed, size_t item_size,
  * codec_out, whose owner frees `ptr`. Returns false on failure. */
 bool array_grow_out(struct codec_out *, size_t needed);
 /* Grows the buffer, and ends the process on failure (must.h). */
-bool array_must_grow_output_buffer(struct codec_out *, size_t needed);
+bool array_grow_output_or_abort(struct codec_out *, size_t needed);
 
-/* An empty buffer for a subject, a header or metadata, which always grows. codec_out_ok is false for it only
- * after an encoder has refused its input, as the writers of headers and of JSON can. */
-#define MUST_OUT ((struct codec_out){.grow = array_must_grow_output_buffer})
+/* An empty output buffer for a subject, a header or metadata. It ends the process if it cannot grow, so
+ * codec_out_ok is false only after an encoder, such as that for headers or JSON, has refused its input. */
+#define MUST_OUT ((struct codec_out){.grow = array_grow_output_or_abort})
 struct codec_out array_must_join(const slice *parts, size_t count);
-/* A MUST_OUT that holds these slices, one after the other. */
+/* A MUST_OUT buffer that holds the concatenation of the slices. */
 #define MUST_JOIN(...) array_must_join((const slice[]){__VA_ARGS__}, countof(((const slice[]){__VA_ARGS__})))
 
 static inline void array_free_output_buffer(const struct codec_out *out)

@@ -237,7 +237,7 @@ static ssize_t lasting_pread(struct disk_file *file, void *buf, size_t len, uint
     return n;
 }
 
-/* Unlike the other calls, this read fails for an unlinked file, whose path may now name another file. */
+/* Returns -EAGAIN for an unlinked file, because its path may now name another file. */
 static ssize_t budgeted_file_pread_cached(struct disk_file *file, void *buf, size_t len, uint64_t at)
 {
     struct lasting_file *f = file_of(file);
@@ -321,7 +321,8 @@ static int lasting_sync(struct disk_file *file)
     if (rc < 0 || earlier < 0)
         d->shared.has_failed = true;
     end_call(f, false);
-    /* The caller retries after EMFILE or ENFILE, and would miss the earlier error, so report that first. */
+    /* The caller retries after EMFILE or ENFILE, and the retry could succeed. That would lose the error of an
+     * earlier fsync, so that error is returned instead. */
     return rc == 0 || (earlier < 0 && (rc == -EMFILE || rc == -ENFILE)) ? earlier : rc;
 }
 
@@ -356,8 +357,8 @@ struct move {
     struct lasting_file *first; /* The head of the list of moved files, which is linked through `moved`. */
 };
 
-/* A table_sweep callback. Returns true for a file that the rename does not affect. Any other file gets its
- * new path and joins the move's list. */
+/* A table_sweep callback. If the rename affects the file, it updates the path, adds the file to the list in
+ * `struct move`, and returns false. Otherwise it returns true. */
 static bool update_path_if_moved(void *ctx, struct table_link *link)
 {
     struct move *m = ctx;
@@ -365,7 +366,7 @@ static bool update_path_if_moved(void *ctx, struct table_link *link)
     size_t len = strlen(m->from);
     if (strncmp(f->path, m->from, len) != 0 || (f->path[len] != '\0' && f->path[len] != '/'))
         return true;
-    char *path = must_printf("%s%s", m->to, f->path + len);
+    char *path = must_asprintf("%s%s", m->to, f->path + len);
     free(f->path);
     f->path = path;
     f->moved = m->first;
@@ -615,7 +616,7 @@ size_t descriptors_held(struct disk *disk)
     return held;
 }
 
-bool descriptors_is_budget_under_half_used(struct disk *disk)
+bool descriptors_are_mostly_free(struct disk *disk)
 {
     return budgeted_disk_of(disk) != NULL && descriptors_held(disk) < descriptors_budget(disk) / 2;
 }

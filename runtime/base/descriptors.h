@@ -25,7 +25,7 @@
 /* A flag of disk_open_lasting: nothing relies on the file's writes, so its descriptor is not kept. */
 enum { DISK_DISPOSABLE = 1 << 8 };
 
-/* `inner` must outlive the result. */
+/* Wraps `inner`, which must outlive the result, in a disk with a budget of `budget` file descriptors. */
 struct disk *descriptors_new(struct disk *inner, size_t budget);
 /* Sets the function with which a call may sleep for up to a second until a descriptor is free, and lets a
  * call wait for the fsync of a kept descriptor. Call it before other threads use the disk. */
@@ -37,7 +37,7 @@ void descriptors_free(struct disk *);
 
 /* Opens a lasting file as disk_open does. It cannot be locked, and DISK_DIRECT is not allowed. */
 int disk_open_lasting(struct disk *, const char *path, int flags, struct disk_file **out);
-/* Gives a file a descriptor, which it keeps until descriptors_unpin. Returns 0, or -errno without a pin. */
+/* Keeps the file's descriptor open until descriptors_unpin. Returns 0, or -errno if it is not pinned. */
 int descriptors_pin(struct disk_file *);
 void descriptors_unpin(struct disk_file *);
 /* Closes the descriptors that no call has used for some seconds. Call it once a second. */
@@ -56,8 +56,8 @@ bool descriptors_sync_next(struct disk *);
  * fsync. */
 size_t descriptors_held(struct disk *);
 size_t descriptors_kept(struct disk *);
-bool descriptors_is_budget_under_half_used(struct disk *);
-/* Returns the present budget, or SIZE_MAX for a disk without one. */
+bool descriptors_are_mostly_free(struct disk *);
+/* Returns how many descriptors the disk may hold now, or SIZE_MAX if it has no limit. */
 size_t descriptors_budget(struct disk *);
 /* Returns the underlying disk. */
 struct disk *descriptors_inner(struct disk *);

@@ -198,15 +198,15 @@ static bool is_covered_by_shared_sync(const struct lasting_file *f)
     return s->passed != 0 && f->written <= s->writes && !s->has_failed;
 }
 
-/* Tries to replace the fsyncs of all kept descriptors by one sync of the file system, unless such a sync has
- * covered the oldest already. The caller holds the lock, which is released meanwhile. */
+/* Tries to replace the fsyncs of all descriptors that await one by a shared sync. Does nothing if an earlier
+ * shared sync covers the oldest of them. The caller holds d->lock, which is released during the sync. */
 static void try_shared_sync(struct budgeted_disk *d)
 {
     const size_t count = d->kept_count;
     if (count < SHARED_SYNC_MIN || is_covered_by_shared_sync(oldest(d)))
         return;
     pthread_mutex_unlock(&d->lock);
-    shared_sync_run(&d->base, count);
+    shared_sync_perform_if_faster(&d->base, count);
     pthread_mutex_lock(&d->lock);
 }
 
@@ -264,7 +264,7 @@ bool kept_make_room(struct budgeted_disk *d, size_t most)
         try_shared_sync(d);
     size_t count = d->kept_count / 4 < d->syncs_at_once ? d->kept_count / 4 : d->syncs_at_once;
     if (count > 0 && is_covered_by_shared_sync(oldest(d)))
-        count = 1; /* Closing without an fsync is quick, so one thread does it. */
+        count = 1; /* No fsync is needed, so one thread is enough to close descriptors. */
     pthread_mutex_unlock(&d->lock);
     if (syncs)
         parallel_run(sync_one, d, count);

@@ -1,6 +1,6 @@
-/* descriptors_private.h: what the files of a budgeted disk share.
+/* descriptors_private.h: the private declarations of the disk that limits its open descriptors.
  *
- *   descriptors.c  the calls, the names and the budget    descriptors_kept.c  descriptors that await an fsync
+ *   descriptors.c  file calls and names, the fd budget    descriptors_kept.c  descriptors that await an fsync
  *   shared_sync.c  one sync for many files
  */
 #ifndef BASE_DESCRIPTORS_PRIVATE_H
@@ -22,9 +22,9 @@ struct shared_sync {
     file_system_open_fn open;
     struct file_system *file_system; /* NULL unless syncs of the whole file system are enabled. */
     pthread_mutex_t running;         /* Held during a file system sync, and taken before the disk's `lock`. */
-    _Atomic uint64_t begun, passed;  /* The numbers of the last sync, and of the last that has succeeded. */
-    _Atomic uint64_t writes;         /* The disk's `writes` when the last successful sync began. */
-    atomic_bool has_failed;          /* A sync of any kind has failed. */
+    _Atomic uint64_t begun, passed;  /* The numbers of the last sync begun and the last successful one. */
+    _Atomic uint64_t writes;         /* The disk's write count when the last successful sync began. */
+    atomic_bool has_failed;          /* An fsync or a file system sync has failed. */
 };
 
 /* `names` is held from before a name of a lasting file changes until `files` says so, and while such a file
@@ -61,7 +61,7 @@ struct budgeted_disk {
     struct shared_sync shared;
 };
 
-/* Returns NULL for a disk without a budget. */
+/* Downcasts a disk that descriptors_new has made. Returns NULL for any other disk. */
 struct budgeted_disk *budgeted_disk_of(struct disk *);
 
 struct lasting_file {

@@ -220,8 +220,8 @@ static bool is_refusal(int error)
     return error == EINVAL || error == EOPNOTSUPP || error == ENOSYS || error == EPERM || error == EINTR;
 }
 
-/* FUSE with direct I/O only passes RWF_DSYNC to its daemon, which most daemons ignore. Other remote file
- * systems may do the same. */
+/* With direct I/O, FUSE leaves RWF_DSYNC to its daemon, and most daemons ignore it. Network file systems may
+ * ignore it too. */
 static bool is_rwf_dsync_reliable(struct posix_file *f)
 {
     static const uint32_t known[] = {0xef53 /* ext4 */,     0x58465342 /* XFS */, 0x9123683e /* Btrfs */,
@@ -307,7 +307,7 @@ static_assert(sizeof(struct extended_stat) == 256 && offsetof(struct extended_st
               "the layout is the same on every architecture");
 enum : uint32_t { NEEDED_MASK = 0x3c1 /* type, mtime, ctime, inode and size */, BIRTH_MASK = 0x800 };
 
-/* One statx has all members. A sandbox may forbid that call, and a file system may have no birth time. */
+/* statx returns all fields in one call. But a sandbox may forbid it, and the birth time may be missing. */
 static int posix_stat(struct disk *, const char *path, struct disk_stat *out)
 {
     blocking_call("stat");
@@ -398,8 +398,8 @@ static bool visit_entries(int dir, const char *entries, size_t len, disk_list_fn
     return true;
 }
 
-/* This takes four system calls, and fdopendir would add three. That matters because a start or a stop lists
- * several directories for each stream. */
+/* Uses getdents64 directly, which takes four system calls instead of fdopendir's seven. That matters because
+ * the server lists several directories for each stream when it starts or stops. */
 static int posix_list(struct disk *, const char *path, disk_list_fn fn, void *ctx)
 {
     enum { ENTRIES_SIZE = 32 * 1024 };

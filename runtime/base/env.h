@@ -43,8 +43,8 @@ struct env_loop_handler {
     void (*timer)(void *ctx);    /* after the time of env_loop_arm has come */
     void (*turn_end)(void *ctx); /* once a turn, after all other handlers, before the loop waits */
     void (*stop)(void *ctx);     /* after env_loop_stop: close what the loop owns */
-    /* The loop has no pipes or listeners, and another loop's thread may run its `wake` and `turn_end`
-     * (net/lending.h). */
+    /* This is a worker loop: it has no pipes or listeners, and another loop's thread may call its `wake` and
+     * `turn_end` (net/lending.h). */
     bool is_worker;
 };
 

@@ -18,7 +18,7 @@
 
 struct posix_file_system {
     struct file_system base;
-    int fd; /* A directory in the file system. syncfs reports the errors since it was opened. */
+    int fd; /* A directory in the file system. syncfs reports errors since this open. */
     dev_t device;
 };
 
@@ -27,7 +27,7 @@ static const struct posix_file_system *as_posix_file_system(const struct file_sy
     return (const struct posix_file_system *)f;
 }
 
-/* Returns the KiB that wait to be written on all file systems, or 0 if the kernel does not tell. */
+/* Returns the KiB of dirty pages on all file systems, or 0 if the kernel does not report them. */
 static uint64_t dirty_kib(void)
 {
     char text[DISK_PAGE];
@@ -42,7 +42,7 @@ static uint64_t dirty_kib(void)
 }
 
 /* ext4 without a journal writes metadata after syncfs has flushed the device, so an fsync follows. */
-static int sync_file_system_if_faster(struct file_system *f, size_t fsyncs)
+static int syncfs_if_faster_than_fsyncs(struct file_system *f, size_t fsyncs)
 {
     blocking_sync("syncfs");
     if (dirty_kib() / KIB_PER_FSYNC > fsyncs)
@@ -51,18 +51,18 @@ static int sync_file_system_if_faster(struct file_system *f, size_t fsyncs)
     if (syncfs(as_posix_file_system(f)->fd) != 0 || fsync(as_posix_file_system(f)->fd) != 0 ||
         fstatvfs(as_posix_file_system(f)->fd, &after) != 0)
         return -errno;
-    /* Btrfs turns read-only when a transaction aborts. Both calls then write nothing, and succeed. */
+    /* Btrfs turns read-only when a transaction aborts. syncfs and fsync then succeed without writing. */
     return after.f_flag & ST_RDONLY ? -EROFS : 0;
 }
 
-static bool has_path(struct file_system *f, const char *path)
+static bool is_path_on_file_system(struct file_system *f, const char *path)
 {
     blocking_call("stat");
     struct stat st;
     return stat(path, &st) == 0 && st.st_dev == as_posix_file_system(f)->device;
 }
 
-static bool has_file(struct file_system *f, struct disk_file *file)
+static bool is_file_on_file_system(struct file_system *f, struct disk_file *file)
 {
     struct stat st;
     return fstat(disk_posix_descriptor(file), &st) == 0 && st.st_dev == as_posix_file_system(f)->device;
@@ -105,6 +105,8 @@ struct file_system *file_system_open_posix(struct disk *, const char *dir)
     }
     struct posix_file_system *f = must_malloc(sizeof *f);
     *f = (struct posix_file_system){
-        {sync_file_system_if_faster, has_path, has_file, close_file_system}, fd, st.st_dev};
+        {syncfs_if_faster_than_fsyncs, is_path_on_file_system, is_file_on_file_system, close_file_system},
+        fd,
+        st.st_dev};
     return &f->base;
 }

@@ -19,7 +19,8 @@ static inline slice header_lines_next(slice *rest)
     return line;
 }
 
-/* Streams and guards take such a line for a part of the previous value, so no copy may make it a header. */
+/* Streams and permission checks read a line after a bare LF as part of the previous header's value. Code that
+ * copies headers must therefore never turn that line into a header of its own. */
 static inline bool header_line_follows_bare_lf(slice block, slice line)
 {
     return line.ptr > block.ptr && (line.ptr - block.ptr < 2 || line.ptr[-2] != '\r');

@@ -5,7 +5,7 @@
 
 void *huge_pages_map(size_t size)
 {
-    const size_t len = huge_pages_size(size);
+    const size_t len = huge_pages_round_up(size);
     uint8_t *p = mmap(NULL, len + HUGE_PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (p == MAP_FAILED)
         return NULL;
@@ -19,5 +19,5 @@ void *huge_pages_map(size_t size)
 
 void huge_pages_unmap(void *p, size_t size)
 {
-    munmap(p, huge_pages_size(size));
+    munmap(p, huge_pages_round_up(size));
 }

@@ -150,11 +150,11 @@ static bool fn_write(struct log_sink *s, const struct log_line *line)
 
 /* ---- the line of a failed allocation ---- */
 
-/* A failed allocation ends every server in the process, so one global list has the logs that report it. */
+/* The logs of all servers in the process. A failed allocation ends the process, so each log reports it. */
 static pthread_mutex_t subscribers_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct log_impl *subscribers;
 
-/* Returns true if the line has gone to standard error. The failing thread may hold the log's lock itself. */
+/* Returns true if the line went to standard error. The lock has a timeout, as this thread may hold it. */
 static bool write_fatal_line(struct log_impl *i, const char *text)
 {
     struct timespec until;
@@ -274,7 +274,7 @@ void log_set_json(struct log *l, bool json)
     pthread_mutex_unlock(&i->lock);
 }
 
-/* Takes the new sink, and closes the old one. */
+/* Takes ownership of the new sink, and closes the old one. */
 static void set_sink(struct log *l, struct log_sink *sink)
 {
     struct log_impl *i = impl(l);
@@ -283,7 +283,7 @@ static void set_sink(struct log *l, struct log_sink *sink)
     struct log_sink *old = i->sink;
     i->to_stderr = sink->is_stderr;
     if (i->queue != NULL)
-        log_queue_sink(i->queue, sink, &now);
+        log_queue_set_sink(i->queue, sink, &now);
     else
         i->sink = sink;
     pthread_mutex_unlock(&i->lock);

@@ -151,7 +151,7 @@ void log_queue_line(struct log_queue *q, const struct log_line *line)
     push(q, item_new(ITEM_LINE, line));
 }
 
-void log_queue_sink(struct log_queue *q, struct log_sink *sink, const struct log_line *now)
+void log_queue_set_sink(struct log_queue *q, struct log_sink *sink, const struct log_line *now)
 {
     struct item *item = item_new(ITEM_SINK, now);
     item->sink = sink;

@@ -23,8 +23,8 @@ void log_queue_free(struct log_queue *q);
 
 /* Copies the line. Never waits for the sink. */
 void log_queue_line(struct log_queue *q, const struct log_line *line);
-/* Later lines go to `sink`, which the queue takes over. */
-void log_queue_sink(struct log_queue *q, struct log_sink *sink, const struct log_line *now);
+/* Later lines go to `sink`, which the queue then owns. `now` is the template for the queue's own warnings. */
+void log_queue_set_sink(struct log_queue *q, struct log_sink *sink, const struct log_line *now);
 /* Makes the queue's thread call log_sink_reopen. */
 void log_queue_reopen(struct log_queue *q, const struct log_line *now);
 /* Waits until everything that is queued has been written, for `ms` at most. */

@@ -1,7 +1,8 @@
-/* memory_admit.h: the one check that comes before work which adds to the size of the process.
+/* memory_admit.h: decides whether there is enough memory for new work.
  *
- * It goes by the measured size (memory_budget.h). The caller's estimate only triggers the next measurement in
- * time, so it may be rough. Work that frees memory, such as an ack, a delete or a purge, is not checked.
+ * The decision uses the measured size of the process (memory_budget.h). The caller's estimate only determines
+ * when the size is measured next, so it may be rough. Work that frees memory, such as an ack, a delete or a
+ * purge, is not checked.
  *
  * Any thread. A NULL budget admits everything. */
 #ifndef BASE_MEMORY_ADMIT_H
@@ -9,20 +10,19 @@
 
 #include "base/memory_budget.h"
 
-/* Each value is the percentage of the ceiling from which that kind of work is refused. */
+/* Each value is the percentage of the hard memory limit at which that kind of work is refused. */
 enum memory_use {
-    /* Another API reply, while other replies are being built. All memory of the process counts. */
+    /* Starting a list or info request while many others run. Queued messages count as used memory. */
     MEMORY_FOR_WORK = 85,
-    /* Streams, consumers, waiting pulls, stored MQTT filters and message IDs. Their limit is above that of
-     * memory streams' messages, so that a new consumer can drain a full stream. Queued messages do not count,
-     * because they can be shed. */
+    /* Streams, consumers, waiting pulls, stored MQTT filters and message IDs. Memory streams refuse messages
+     * earlier, so that a new consumer can still drain a full stream. The check ignores the memory of messages
+     * in outboxes and stream queues, because the server can drop them. */
     MEMORY_FOR_OBJECT = 88,
-    /* A large reply that has been built, and would now wait for its thread. All memory counts. */
+    /* A large API reply that is still growing, or would wait for the API loop. Queued messages count. */
     MEMORY_FOR_REPLY = 90,
-    /* Connections and subscriptions. Messages queued in outboxes and for streams do not count. */
+    /* Connections and subscriptions. The check ignores the memory of outboxes and stream queues. */
     MEMORY_FOR_CLIENT = 93,
-    /* Growth of an outbox or a stream's queue. All memory counts. net/memory_watch.h normally acts earlier.
-     */
+    /* Growth of an outbox or a stream's queue, by total memory use. net/memory_watch.h usually acts first. */
     MEMORY_FOR_BACKLOG = 95,
 };
 
@@ -30,7 +30,7 @@ enum memory_use {
  * work in progress may still allocate. */
 bool memory_admits(struct memory_budget *, enum memory_use, int64_t bytes, int64_t promised);
 
-/* `open` counts the other connections. The first few are always allowed, so that an operator can connect. */
+/* `open` is the number of open connections. The first few are always admitted, so an operator can connect. */
 static inline bool memory_admits_connection(struct memory_budget *b, int64_t open)
 {
     enum { CONNECTION_BYTES = 16 << 10, FEW_CONNECTIONS = 32 };

@@ -45,7 +45,7 @@ void memory_budget_refresh(struct memory_budget *b)
         measure(b, MEMORY_TIGHT);
 }
 
-static void count_growth_and_measure_if_due(struct memory_budget *b, int64_t bytes)
+static void record_growth(struct memory_budget *b, int64_t bytes)
 {
     if (atomic_fetch_add_explicit(&b->grown, bytes, memory_order_relaxed) + bytes >= b->limit / MEASUREMENTS)
         measure(b, (enum memory_pressure)atomic_load(&b->soft_pressure));
@@ -57,7 +57,7 @@ void memory_budget_add(struct memory_budget *b, enum memory_part part, int64_t b
         return;
     atomic_fetch_add_explicit(&b->parts[part], bytes, memory_order_relaxed);
     if (bytes > 0)
-        count_growth_and_measure_if_due(b, bytes);
+        record_growth(b, bytes);
 }
 
 bool memory_budget_admits(const struct memory_budget *b, int64_t bytes)
@@ -80,7 +80,7 @@ bool memory_admits(struct memory_budget *b, enum memory_use use, int64_t bytes, 
         size -= b->parts[MEMORY_OUTBOXES] + b->parts[MEMORY_QUEUES];
     if (size >= memory_budget_ceiling(b) / 100 * use)
         return false;
-    count_growth_and_measure_if_due(b, bytes);
+    record_growth(b, bytes);
     return true;
 }
 
@@ -89,7 +89,7 @@ bool memory_budget_admits_client(struct memory_budget *b, int64_t bytes)
     return memory_admits(b, MEMORY_FOR_CLIENT, bytes, 0);
 }
 
-bool memory_budget_admits_subject(const struct memory_budget *b)
+bool memory_budget_admits_new_subject(const struct memory_budget *b)
 {
     return memory_budget_pressure(b) < MEMORY_FULL || b->parts[MEMORY_INDEXES] < b->limit / 32 ||
            memory_budget_admits(b, 0);

@@ -1,8 +1,8 @@
 /* memory_budget.h: keeps a server within its limit of memory.
  *
  * The budget goes by the measured size of the process, so everything counts. The *parts* that can grow
- * quickly report their changes in steps, and each 1/256 of the limit that they grow triggers a measurement. A
- * timer makes the others (net/memory_watch.h).
+ * quickly report their changes. The size is measured whenever they have grown by 1/256 of the limit, and on a
+ * timer (net/memory_watch.h).
  *
  *     size   reaction
  *     65 %   the caches shrink
@@ -14,7 +14,8 @@
  *     93 %   new connections and subscriptions are refused (*)
  *     95 %   no backlog may grow
  *
- * Backlogs do not count toward the size for the steps with (*). memory_admit.h has the check for new work.
+ * A backlog is the messages in an outbox or a stream's queue. The rows with (*) do not count backlogs.
+ * memory_admit.h has the check for new work.
  *
  * The queues of all streams share a quarter of the limit, and less from 75 % on. From 85 % on, file streams
  * refuse new subjects if the indexes have 1/32 of the limit.
@@ -25,8 +26,8 @@
  * A message that replaces another one in a memory stream is refused only at 90 %. A consumer's large message
  * waits if it would take the size to 85 %.
  *
- * Backlogs yield only while their part has 1/32 of the limit. Otherwise they are not the cause. From 85 % on,
- * consumers pause at a quarter of that, so that they never get their connection closed.
+ * The server acts on backlogs only if they total 1/32 of the limit; smaller ones are not the cause. From 85 %
+ * on, consumers already pause at 1/128, so that deliveries never get a connection closed.
  *
  * Any thread; no call takes a lock of the server. Every function accepts NULL, which is no limit. */
 #ifndef BASE_MEMORY_BUDGET_H
@@ -115,8 +116,8 @@ static inline int64_t memory_budget_window(const struct memory_budget *b, int64_
     int64_t most = b == NULL ? usual : b->limit >> (p == MEMORY_AMPLE ? 5 : p < MEMORY_EXHAUSTED ? 8 : 11);
     return most < usual ? most : usual;
 }
-/* Near the memory limit the result is below the queue size at which publishes are refused, so that publishers
- * are slowed rather than refused. */
+/* Returns how many bytes the queues of all streams may hold before publishers are slowed. It shrinks near the
+ * memory limit, so that publishers are slowed before their messages are refused. */
 static inline int64_t memory_budget_stream_queue_bytes(const struct memory_budget *b)
 {
     int p = atomic_load_explicit(&b->soft_pressure, memory_order_relaxed);
@@ -136,9 +137,9 @@ static inline int64_t memory_budget_ceiling(const struct memory_budget *b)
 /* Returns true if the server may store `bytes` more bytes that it cannot free under pressure, such as a
  * message of a memory stream. */
 bool memory_budget_admits(const struct memory_budget *, int64_t bytes);
-/* `bytes` estimates the new connection or subscription, and counts toward the next measurement. */
+/* Calls memory_admits for a new connection or subscription whose estimated size is `bytes`. */
 bool memory_budget_admits_client(struct memory_budget *, int64_t bytes);
-bool memory_budget_admits_subject(const struct memory_budget *);
+bool memory_budget_admits_new_subject(const struct memory_budget *);
 /* Returns true if a delivery of `bytes` bytes should wait until the outboxes have drained, even if the
  * recipient's outbox has no backlog. Without backlogs it returns false, so a message of any size is delivered
  * in the end. */

@@ -26,7 +26,7 @@ void must_set_failure_logger(bool (*report)(const char *line))
     atomic_store(&reporter, report);
 }
 
-/* A pipe whose reader has stopped must not keep the process alive. */
+/* The wait is limited, so that a full pipe on standard error cannot keep the process from aborting. */
 static void write_to_stderr(const char *line)
 {
     char text[128];
@@ -66,8 +66,8 @@ void must_set_memory_reserve_hook(void (*use)(bool on))
     use(true);
 }
 
-/* Ends the use of the memory reserve. Returns `block`, or ends the process if it is NULL. */
-[[gnu::cold]] static void *disable_memory_reserve_or_abort(void *block, size_t size)
+/* `block` is an allocation retried with the memory reserve. Aborts if it is NULL, else closes the reserve. */
+[[gnu::cold]] static void *finish_retried_allocation(void *block, size_t size)
 {
     if (block == NULL)
         must_fail(size);
@@ -75,14 +75,14 @@ void must_set_memory_reserve_hook(void (*use)(bool on))
     return block;
 }
 
-/* Tries the allocation, and again with the reserve, and makes the calling function return the block. */
-#define RETURN_BLOCK(allocation, size)                                \
-    do {                                                              \
-        void *first = (allocation);                                   \
-        if (first != NULL)                                            \
-            return first;                                             \
-        enable_memory_reserve(size);                                  \
-        return disable_memory_reserve_or_abort((allocation), (size)); \
+/* Makes the calling function return `allocation`. If that fails, it is retried with the memory reserve. */
+#define RETURN_BLOCK(allocation, size)                          \
+    do {                                                        \
+        void *first = (allocation);                             \
+        if (first != NULL)                                      \
+            return first;                                       \
+        enable_memory_reserve(size);                            \
+        return finish_retried_allocation((allocation), (size)); \
     } while (0)
 
 void *must_malloc(size_t size)
@@ -122,7 +122,7 @@ char *must_strdup(const char *text)
     return must_copy_as_string(text, strlen(text));
 }
 
-char *must_printf(const char *format, ...)
+char *must_asprintf(const char *format, ...)
 {
     va_list args;
     va_start(args, format);

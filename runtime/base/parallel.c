@@ -3,8 +3,8 @@
 #include <pthread.h>
 #include <sys/resource.h>
 
-/* A stack counts in full toward RLIMIT_AS and RLIMIT_DATA, and the C library keeps it for the next thread. So
- * each thread needs this much of such a limit. */
+/* Each thread needs this many bytes of RLIMIT_AS and RLIMIT_DATA. A thread's whole stack counts toward both
+ * limits, and the C library caches the stack after the thread has ended. */
 #define LIMIT_PER_THREAD ((rlim_t)64 << 20)
 
 static size_t max_threads_within_rlimits(void)

@@ -9,8 +9,8 @@
 
 enum { PARALLEL_MAX = 32 };
 
-/* Calls `fn` once on the calling thread, and once on each of `count` - 1 new threads, of which there are at
- * most PARALLEL_MAX, and fewer under `ulimit -d` or `-v`. Returns after all calls have ended. */
+/* Calls `fn` on up to `count` threads, including the calling one, and returns after all calls have ended. It
+ * starts at most PARALLEL_MAX threads, and fewer under `ulimit -d` or `-v`. */
 void parallel_run(void *(*fn)(void *ctx), void *ctx, size_t count);
 
 #endif

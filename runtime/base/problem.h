@@ -180,7 +180,7 @@ struct finding {
     uint64_t stamp; /* A value that changes with each new event. The finding then counts as new. */
     /* The finding does not fail this server's health check, whatever the `probe` of its row says. */
     bool passes_probe;
-    bool is_inherited; /* The problem began under an earlier leader, so its `delay` has passed. */
+    bool is_inherited; /* The problem began under an earlier leader, so it is reported without delay. */
     bool is_predicate; /* The health check puts `detail` directly after the stream's name. */
 };
 

@@ -1,9 +1,9 @@
 /* pull_cancel.h: the message that cancels a pull request which came through a service import.
  *
  * Other servers see only a wildcard subscription for an import's responses, so a consumer there cannot tell
- * that one requestor has left. The importing server therefore publishes PULL_CANCEL and the request's `_R_.`
- * reply subject as a body on the request's subject. The message has no reply subject, so the Go server
- * ignores it. Any thread may call these functions. */
+ * that one requestor has left. The importing server therefore publishes a message on the request's subject.
+ * Its body is PULL_CANCEL followed by the request's `_R_.` reply subject. The message has no reply subject,
+ * so the Go server ignores it. Any thread may call these functions. */
 #ifndef BASE_PULL_CANCEL_H
 #define BASE_PULL_CANCEL_H
 

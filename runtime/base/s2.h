@@ -1,15 +1,14 @@
 /* s2.h: S2 and Snappy, the compression of routes, leaf nodes, store blocks, backups and system replies.
  *
- * A block is the length of what it holds and a list of literals and copies. A stream is a list of chunks,
- * each one type byte, three length bytes and a body; data chunks hold a checksum and up to 1 MiB (4 MiB
- * accepted) of data, packed or plain. Source: spec/fabric.md 2.5, spec/storage.md 6 (public formats of Snappy
- * and S2).
+ * A block is its decoded length and a list of literals and copies. A stream is a list of chunks, each one
+ * type byte, three length bytes and a body; data chunks hold a checksum and up to 1 MiB (4 MiB accepted) of
+ * data, compressed or not. Source: spec/fabric.md 2.5, spec/storage.md 6 (public formats of Snappy and S2).
  *
  * Decoding takes everything that the Go server and any Snappy encoder emit. Encoding is one fast pass over a
  * hash table; its output is read by Go's decoder at any of its levels.
  *
- * Pure functions over the caller's memory but for s2_reader and s2_stream_decode, which allocate what they
- * say. Any thread, one object by one thread at a time. Every length read is checked before it is used. */
+ * Only s2_reader and s2_stream_decode allocate; the other functions work in the caller's memory. Any thread
+ * may use an object, but only one at a time. Every length in the input is validated. */
 #ifndef BASE_S2_H
 #define BASE_S2_H
 

@@ -23,20 +23,20 @@ void shared_sync_set_directory(struct disk *disk, const char *dir)
     s->writes = 0;
 }
 
-uint64_t shared_sync_ticket(struct disk *disk)
+uint64_t shared_sync_take_ticket(struct disk *disk)
 {
     const struct budgeted_disk *d = budgeted_disk_of(disk);
     return d != NULL ? d->shared.begun + 1 : 1;
 }
 
 /* Syncs run one at a time. Otherwise one could report success before another has recorded an error. */
-void shared_sync_run(struct disk *disk, size_t fsyncs)
+void shared_sync_perform_if_faster(struct disk *disk, size_t fsyncs)
 {
     struct budgeted_disk *d = budgeted_disk_of(disk);
     if (d == NULL || d->shared.file_system == NULL || fsyncs < SHARED_SYNC_MIN || fence_is_closed(&d->fence))
         return;
     struct shared_sync *s = &d->shared;
-    const uint64_t ticket = shared_sync_ticket(disk);
+    const uint64_t ticket = shared_sync_take_ticket(disk);
     pthread_mutex_lock(&s->running);
     if (!s->has_failed && s->passed < ticket) {
         pthread_mutex_lock(&d->lock);
@@ -59,7 +59,7 @@ bool shared_sync_has_succeeded_since(struct disk *disk, uint64_t ticket)
     return d != NULL && ticket != 0 && ticket <= d->shared.passed && !d->shared.has_failed;
 }
 
-bool shared_sync_covers(struct disk *disk, uint64_t ticket, const char *path)
+bool shared_sync_has_made_path_durable(struct disk *disk, uint64_t ticket, const char *path)
 {
     if (!shared_sync_has_succeeded_since(disk, ticket))
         return false;

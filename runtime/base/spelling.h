@@ -18,7 +18,7 @@ struct spelling spelling_of(slice typed);
 /* Makes `known` the nearest word if it is the best match so far. `known` must stay valid for as long as
  * `nearest` is used. */
 void spelling_offer(struct spelling *s, slice known);
-/* Returns the edit distance of the first 256 bytes of two texts, in which every byte counts. */
+/* Returns the edit distance between the first 256 bytes of two texts. Letter case, `_` and `-` do count. */
 size_t spelling_distance(slice a, slice b);
 
 #endif

@@ -8,9 +8,9 @@
 
 enum order { BIG, LITTLE };
 
-/* OpenSSL converts big-endian UTF-16 for PKCS #12. A static program cannot use iconv, which loads its UTF-16
- * module from a file. OpenSSL guesses instead of failing on invalid input, so the result counts only if it
- * converts back. Its input needs a final NUL character, or it mishandles the last one. */
+/* Uses OpenSSL's UTF-16 converter for PKCS #12, because iconv loads modules, which a static program cannot
+ * do. That converter needs big-endian input with a final NUL. It guesses on invalid input instead of failing,
+ * so the result is accepted only if it converts back to the input. */
 static int decode_utf16(slice in, enum order order, struct arena *arena, slice *out)
 {
     if (in.len % 2 != 0)

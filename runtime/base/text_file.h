@@ -9,7 +9,7 @@
 
 struct arena;
 
-/* What to tell the user after -EILSEQ. */
+/* The error text for -EILSEQ from text_file_decode. */
 #define TEXT_FILE_INVALID "not valid UTF-16: it is truncated, or has an unpaired surrogate or a NUL character"
 
 /* Sets *out to the NUL-terminated text, which is a part of `raw` or is allocated in the arena. `raw` must be

@@ -362,7 +362,7 @@ static void apply_settings(struct client *c, const struct client_settings *s)
 void client_settings_changed(struct client *c)
 {
     apply_settings(c, client_settings(c->host));
-    if (!client_has_deny_list_for_stored_messages(c))
+    if (!client_must_check_stream_reads(c))
         return;
     receivers_announce_deny_lists(client_delivery(c));
     if (c->subs.count > 0)

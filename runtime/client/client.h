@@ -90,7 +90,7 @@ void client_check_oidc_token(struct client *c);
 /* Is its certificate (if it came with one) still pinned? */
 bool client_check_pin(struct client *c);
 /* Closes the client and returns false if a reload has removed the CA that signed its certificate. */
-bool client_close_unless_ca_is_trusted(struct client *c);
+bool client_keep_open_if_ca_trusted(struct client *c);
 /* Close it if there are more clients than max_connections, which was lowered. false: there are not. */
 bool client_shed(struct client *c);
 /* Its number (they grow) when it is logged in to the account of that id; 0: it is not. */

@@ -117,7 +117,7 @@ static void apply_callout_result(struct client *c, struct auth_attempt *t, struc
         o.user = r->name;
         o.nkey = o.auth_token = SLICE_EMPTY;
     }
-    client_keep_options(c, &o);
+    client_store_options(c, &o);
     a->account = account_ref(r->account);
     a->permissions = r->permissions;
     a->login = r->login;
@@ -144,7 +144,7 @@ static void on_callout_result(void *ctx, struct client_callout_result *r)
     c->auth = NULL;
     apply_callout_result(c, t, r);
     t->refusal = r->reason;
-    /* Webhook senders do not retry a refusal, so for HTTP an unanswered auth callout counts as overload. */
+    /* For HTTP, an unanswered auth callout is reported as overload, so that webhook senders retry. */
     t->overloaded =
         r->overloaded || (c->kind == CLIENT_HTTP && r->verdict != LOGIN_OK && r->reason[0] == '\0');
     finish_attempt(c, t);
@@ -221,7 +221,7 @@ static bool try_auth_callout(struct client *c, struct auth_attempt *t)
     if (t->auth.sentinel)
         said.jwt = trust_sentinel_text(trust);
     else if (trust == NULL && c->speech != NULL && said.pass.len > 0 && !is_user_jwt(said.pass))
-        said.jwt = SLICE_EMPTY; /* An MQTT or HTTP login has also copied the password into `jwt`. */
+        said.jwt = SLICE_EMPTY; /* MQTT and HTTP logins put the password in `jwt` too, but it is no JWT. */
     t->asked = true;
     t->client = c;
     t->loop = c->conn.loop;
@@ -513,7 +513,7 @@ void client_authenticate(struct client *c, bool first_connect)
 void client_login_again(struct client *c, const struct codec_connect *said)
 {
     struct auth_attempt *t = new_attempt(c);
-    client_keep_options(c, said);
+    client_store_options(c, said);
     t->again = true;
     attempt_login(c, t);
 }
@@ -560,7 +560,7 @@ static void recheck(struct client *c)
 
 void client_reloaded(struct client *c)
 {
-    if (!c->conn.closing && !client_close_unless_ca_is_trusted(c))
+    if (!c->conn.closing && !client_keep_open_if_ca_trusted(c))
         return;
     bool awaits_login = c->auth_required && !c->connected && !c->authenticated;
     if (awaits_login && client_auth_required(c, accounts_now(&c->host->accounts)))

@@ -26,7 +26,7 @@ struct codec_connect client_options_so_far(const struct client *c)
     return c->options != NULL ? c->options->connect : o;
 }
 
-void client_keep_options(struct client *c, const struct codec_connect *o)
+void client_store_options(struct client *c, const struct codec_connect *o)
 {
     struct codec_arena size = codec_arena_on(NULL, 0);
     struct codec_connect measured;
@@ -49,7 +49,7 @@ static void keep_credentials(struct client *c, struct codec_connect o)
         o.auth_token = o.user;
         o.user = SLICE_EMPTY;
     }
-    client_keep_options(c, &o);
+    client_store_options(c, &o);
 }
 
 /* Read `json` over what earlier CONNECTs said. false with Go's sentence about the JSON. */
@@ -121,7 +121,7 @@ void client_login(struct client *c, const struct codec_connect *said)
     keep_credentials(c, *said);
     c->connected = true;
     apply_options(c);
-    if (c->kind != CLIENT_HTTP) /* An HTTP client's label needs its account, and so the login. */
+    if (c->kind != CLIENT_HTTP) /* An HTTP client's label names its account, so it is set after login. */
         client_extend_label(c);
     client_authenticate(c, true);
 }

@@ -345,7 +345,7 @@ size_t client_bytes(struct net_conn *conn, slice all)
         struct codec_client_event ev;
         if (delivery_yields(d, &c->conn, in) || (client_checks_each_publish(c) && !admits_next(c, in)))
             break;
-        if (train_should_try_now(&tries) && in.len > 0) {
+        if (train_is_attempt_due(&tries) && in.len > 0) {
             train_record_attempt(&tries, client_publish_train(c, &in));
             apply_backpressure(c, d);
             continue;

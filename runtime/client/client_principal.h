@@ -43,9 +43,9 @@ bool client_may_publish(struct client *c, slice subject);
 /* Returns whether the client may use the subjects that the message names (delivery/targets.h). If not, it
  * reports a violation. */
 bool client_may_use_targets(struct client *c, const struct message *m);
-/* Returns whether client_may_use_targets must wait until a peer says if a stream stores the reply subject
- * (delivery/peer_streams.h). It queries the peer, and reports no violation. Poll it until it is false. */
-bool client_must_wait_for_reply_subject_check(struct client *c, slice subject, slice reply);
+/* Returns true while the publish must wait for a peer to say whether a stream captures the reply subject
+ * (delivery/peer_streams.h). It queries the peer, and reports no violation. Poll until it returns false. */
+bool client_publish_awaits_peer(struct client *c, slice subject, slice reply);
 
 /* Like client_may_publish, but uses up no response: for a check ahead of the publish. */
 bool client_could_publish(struct client *c, slice subject);
@@ -62,34 +62,35 @@ static inline bool client_may_subscribe(const struct client *c, slice subject, s
 void client_withhold(struct client *c, const struct delivery *d, struct account *a, slice subject,
                      slice queue);
 
-/* Returns whether the permissions let a message pass to one of the client's subscriptions with this queue. If
- * not, counts it as withheld. */
+/* Returns whether the client's permissions let its subscription in this queue group receive the subject. If
+ * not, the message is counted as withheld. */
 bool client_may_receive(struct client *c, const struct delivery *d, struct account *a, slice subject,
                         slice queue);
 
-/* [its loop, or any loop under the outbox lock] Returns whether a subscription to the pattern is too wide for
- * a message on the subject, which may be another user's inbox (permissions_inbox_may_be_foreign). */
-bool client_is_pattern_too_wide_for_inbox(const struct client *c, slice pattern, slice subject);
+/* [its loop, or any loop under the outbox lock] Returns whether `subject` may be another user's inbox, and a
+ * subscription to `pattern` is too broad to be allowed to receive it (permissions_inbox_may_be_foreign). */
+bool client_must_hide_foreign_inbox(const struct client *c, slice pattern, slice subject);
 
-/* [its loop, or any loop under the outbox lock] */
-static inline bool client_has_deny_list_for_stored_messages(const struct client *c)
+/* [its loop, or any loop under the outbox lock] Returns whether deny lists apply to stored subjects. */
+static inline bool client_must_check_stream_reads(const struct client *c)
 {
     return c->principal.denies_reading &&
            targets_reads_are_checked(&client_settings(c->host)->hardening, &c->principal);
 }
 
-/* [its loop, or any loop under the outbox lock] Returns whether the deny list covers the stored message in
- * the reply to a get. If so, counts it as withheld. */
+/* [its loop, or any loop under the outbox lock] Checks the reply to a direct get or STREAM.MSG.GET against
+ * the deny list, by the subject of the stored message. A denied reply is counted as withheld. */
 enum get_reply client_check_get_reply(struct client *c, const struct delivery *d, slice queue,
                                       const struct message *m);
 
-/* [its loop, or any loop under the outbox lock] Returns whether the message is a consumer's delivery or the
- * reply to a get, and the deny list withholds the stored message. If so, counts it. Every receiver that acts
- * for the client and does not pass through client_delivery_ops must call it. */
+/* [its loop, or any loop under the outbox lock] Returns whether a consumer's delivery, or the reply to a get,
+ * holds a stream message that the client's deny list hides. If so, it is counted as withheld. Code that hands
+ * messages to the client without going through client_delivery_ops must call this. */
 bool client_must_withhold_stored_message(struct client *c, const struct delivery *d, slice queue,
                                          const struct message *m);
 
-/* [any loop] Implements delivery_ops.survey for NATS and MQTT clients. A denial counts as withheld. */
+/* [any loop] Implements delivery_ops.survey for NATS and MQTT clients. If the client's deny list covers the
+ * stored subject, this also counts a withheld message for the client (client_withhold). */
 void client_survey_receiver(struct delivery *d, const struct origin *from, struct account *a,
                             const struct sub *sub, slice subject, struct survey *s);
 
@@ -98,7 +99,7 @@ void client_survey_receiver(struct delivery *d, const struct origin *from, struc
 static inline bool client_may_subscribe_part(const struct client *c, slice subject, slice queue)
 {
     return permissions_subscribe_part(c->principal.perms, subject, queue) &&
-           !client_is_pattern_too_wide_for_inbox(c, subject, subject);
+           !client_must_hide_foreign_inbox(c, subject, subject);
 }
 
 /* Returns whether the client is unrestricted, or has an allow entry for this "$" subject that does not begin

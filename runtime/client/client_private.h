@@ -110,7 +110,7 @@ void client_send_info(struct client *c, enum client_info_kind kind);
 
 /* client_connect.c: what it says of itself */
 /* Copies the CONNECT options into an allocation of their own, and replaces the client's previous options. */
-void client_keep_options(struct client *c, const struct codec_connect *o);
+void client_store_options(struct client *c, const struct codec_connect *o);
 void client_connect(struct client *c, slice json);
 /* client_auth.c: who is it */
 void client_authenticate(struct client *c, bool first_connect);

@@ -53,7 +53,7 @@ struct pending_pub {
 struct client_speech {
     /* Parses received bytes, and returns how many it has consumed, like net_conn_handler.bytes. */
     size_t (*bytes)(struct client *c, slice in);
-    /* Optional. Is called when the login has succeeded, and the client is bound to its account. */
+    /* Optional. Called after a successful login, once the client is bound to its account. */
     void (*let_in)(struct client *c);
     void (*refused)(struct client *c); /* Optional. The login was refused. The client is closed next. */
     /* Optional. Gets the text of each -ERR that a NATS client would get. */
@@ -66,8 +66,8 @@ struct client_speech {
     /* Optional. The write deadline has passed, in which the socket took some bytes if `wrote`. Returns true
      * if the server itself has filled the socket, so that the client is no slow consumer. */
     bool (*is_paced)(struct client *c, bool wrote);
-    /* Optional. The peer will send no more. Returns true if it still waits for a response, and the protocol
-     * has therefore parked the connection and will close it. */
+    /* Optional. Called at the end of the client's input. Returns true if the client still awaits a response.
+     * The protocol has then paused the connection, and closes it later. */
     bool (*outlasts_input)(struct client *c);
     /* Optional. Returns whether a request has begun and has not got its response. */
     bool (*has_open_request)(const struct client *c);
@@ -91,7 +91,7 @@ struct client {
     struct codec_client parser;
     struct sid_map subs;
     struct pending_pub *pending;
-    struct waiting_publish *waiting_publish; /* waits for a peer's verdict, or NULL */
+    struct waiting_publish *waiting_publish; /* a publish that awaits a peer's reply, or NULL */
     struct client_options *options;          /* what CONNECT said; NULL before the first one */
     struct origin origin;                    /* The client as the origin of the messages that it publishes. */
     struct origin_client who;                /* Gives the delivery code the client's details on request. */
@@ -137,7 +137,7 @@ struct client {
     /* The cookies of a WebSocket handshake, until CONNECT has used them, or NULL. */
     struct client_cookies *cookies;
     char *stamp; /* The value of the header that names the client's user (delivery/stamp.h), or NULL. */
-    const char *needs_secret; /* copied from websocket_request.needs_secret; may be NULL */
+    const char *needs_secret; /* If set, the login needs a password, token or key; the text says why. */
     /* The list `expired` has subscriptions that the client's loop must remove. */
     _Atomic bool attention;
     bool verbose, pedantic, headers, no_responders;
@@ -206,7 +206,7 @@ void client_begin_direct(struct client *c);
 /* A duration as Go's logs write it; returns buf. */
 const char *client_duration(int64_t ns, char buf[CODEC_DURATION_TEXT]);
 
-/* Adds the client's name and its login to its label. A client's label is extended only once. */
+/* Adds the client's name and user to the label that its log lines show. Later calls do nothing. */
 void client_extend_label(struct client *c);
 void client_make_nonce(struct client *c);
 /* Returns the options of the client's last CONNECT, or the defaults if it has sent none. */
@@ -234,8 +234,8 @@ slice client_map_subject(struct client *c, slice subject);
 /* Counts a message that the client publishes, which has a header, and checks the permissions for its mapped
  * subject. Returns false, and logs the reason, if it is refused. */
 bool client_admit(struct client *c, struct message *m);
-/* Returns whether the client may publish the message on its mapped subject, with what its headers ask for. If
- * not, it reports a violation. The reply subject is not checked. */
+/* Returns whether the client may publish the message on its mapped subject, and may request the actions in
+ * its headers. If not, it reports a violation. The reply subject is not checked. */
 bool client_may_publish_message(struct client *c, const struct message *m);
 /* Counts and publishes a message that has passed client_may_publish_message, and returns the number of its
  * receivers. A slow receiver may pause the connection. */

@@ -34,7 +34,7 @@ bool client_subscribes_to(struct client *c, slice subject)
     return own_sub_for(c, subject) != NULL;
 }
 
-static void reply_directly(struct client *c, slice sid, struct message m)
+static void write_message_to_client(struct client *c, slice sid, struct message m)
 {
     struct message_sizes sizes;
     message_sizes(&m, &sizes);
@@ -53,8 +53,8 @@ static void reply_directly(struct client *c, slice sid, struct message m)
 void client_reply_directly(struct client *c, slice subject, slice data)
 {
     const struct sub *sub = own_sub_for(c, subject);
-    reply_directly(c, sub != NULL ? sub_sid(sub) : SLICE_LIT("0"),
-                   (struct message){.subject = subject, .data = data});
+    write_message_to_client(c, sub != NULL ? sub_sid(sub) : SLICE_LIT("0"),
+                            (struct message){.subject = subject, .data = data});
 }
 
 static __attribute__((noinline)) void send_no_responders(struct client *c, slice subject, slice reply)
@@ -70,19 +70,20 @@ static __attribute__((noinline)) void send_no_responders(struct client *c, slice
     codec_out_put(&out, SLICE_LIT("NATS/1.0 503\r\nNats-Subject: "));
     codec_out_put(&out, subject);
     codec_out_put(&out, SLICE_LIT("\r\n\r\n"));
-    reply_directly(c, sub_sid(sub), (struct message){.subject = reply, .hdr = codec_out_slice(&out)});
+    write_message_to_client(c, sub_sid(sub),
+                            (struct message){.subject = reply, .hdr = codec_out_slice(&out)});
     free(longer);
 }
 
 /* ---- checks ---- */
 
-/* Returns whether tools publish on this subject just to find out whether their user is allowed to. */
-static bool is_probe(slice subject)
+/* Returns whether tools routinely try this subject, so that a denial is left out of publishes_denied. */
+static bool is_subject_that_tools_probe(slice subject)
 {
     return slice_starts(subject, SLICE_LIT("$SYS.")) || api_guard_is_call(subject);
 }
 
-/* Refuses a message on `to`, and records that in its trace. `subject` is the quoted text for the error. */
+/* Reports a permissions violation for a message on `to`, also in its trace. The error quotes `subject`. */
 static void refuse(struct client *c, slice to, const char *what, const char *subject)
 {
     char text[CLIENT_QUOTE_MAX + TARGETS_REFUSAL_MAX + 64];
@@ -91,7 +92,7 @@ static void refuse(struct client *c, slice to, const char *what, const char *sub
     const bool is_trial = trace != NULL && trace->start.only;
     if (!is_trial || !trace->start.explains)
         client_err(c, "%s", text);
-    if (!is_trial && !is_probe(to))
+    if (!is_trial && !is_subject_that_tools_probe(to))
         atomic_fetch_add_explicit(&c->principal.account->publishes_denied, 1, memory_order_relaxed);
     if (trace != NULL)
         msg_trace_refused(trace, slice_make(text, (size_t)n));
@@ -280,11 +281,11 @@ static __attribute__((noinline)) bool may_publish(struct client *c, slice subjec
 }
 
 /* Sends a refused request its API error. A client that does not subscribe to the reply subject gets none. */
-static __attribute__((noinline)) void answer_refusal(struct client *c, const struct targets_check *check,
-                                                     slice reply)
+static __attribute__((noinline)) void reply_with_api_error(struct client *c,
+                                                           const struct targets_check *check, slice reply)
 {
     uint8_t room[TARGETS_ANSWER_MAX];
-    struct message answer = targets_put_api_error(check, room);
+    struct message answer = targets_format_api_error(check, room);
     struct delivery *d = client_delivery(c);
     answer.subject = reply;
     if (c->speech != NULL || d->trace != NULL || (answer.hdr.len > 0 && !c->headers))
@@ -292,12 +293,12 @@ static __attribute__((noinline)) void answer_refusal(struct client *c, const str
     const struct sublist_result *r = delivery_match(d, c->principal.account, reply);
     for (uint32_t i = 0; i < r->plain_count; i++) {
         if (r->plain[i]->target == (struct sub_target *)c && !sub_closed(r->plain[i]))
-            reply_directly(c, sub_sid(r->plain[i]), answer);
+            write_message_to_client(c, sub_sid(r->plain[i]), answer);
     }
 }
 
-/* Checks the message's targets (delivery/targets.h). If `must_wait` is not NULL, the check may set it instead
- * of refusing. `waited` is how long the message has waited so far. */
+/* Checks the message's targets (delivery/targets.h). If the check needs a peer's reply and `must_wait` is not
+ * NULL, it sets *must_wait and returns false without a violation. `waited` is the wait so far, in ns. */
 static bool may_use_targets(struct client *c, const struct message *m, struct targets_referral *referral,
                             bool *must_wait, int64_t waited)
 {
@@ -321,7 +322,7 @@ static bool may_use_targets(struct client *c, const struct message *m, struct ta
         return false;
     }
     if (!check.is_not_found) {
-        /* Clients find the request by the subject in this error, so the target and the rule come after it. */
+        /* Client libraries parse the subject out of this error, so the target and the rule follow it. */
         char all[CLIENT_QUOTE_MAX + TARGETS_REFUSAL_MAX + sizeof " ()"];
         snprintf(all, sizeof all, "%s (%.*s)%s", client_quote(m->subject, q), (int)check.target_len,
                  check.refusal, check.refusal + check.target_len);
@@ -329,7 +330,7 @@ static bool may_use_targets(struct client *c, const struct message *m, struct ta
         client_log(c, LOG_ERR, "Publish Violation - Subject %s (%s)", q, check.refusal);
     }
     if (check.is_answerable)
-        answer_refusal(c, &check, m->reply);
+        reply_with_api_error(c, &check, m->reply);
     return false;
 }
 
@@ -338,7 +339,7 @@ bool client_may_use_targets(struct client *c, const struct message *m)
     return may_use_targets(c, m, NULL, NULL, 0);
 }
 
-bool client_must_wait_for_reply_subject_check(struct client *c, slice subject, slice reply)
+bool client_publish_awaits_peer(struct client *c, slice subject, slice reply)
 {
     struct targets_check check = {.delivery = client_delivery(c),
                                   .principal = &c->principal,
@@ -352,7 +353,7 @@ bool client_must_wait_for_reply_subject_check(struct client *c, slice subject, s
     return check.must_wait;
 }
 
-/* Returns whether the reply subject is an ordinary one, which needs no full check of targets. */
+/* Returns whether the reply subject is known to be allowed, so that the check of targets can be skipped. */
 static inline bool can_skip_reply_subject_check(const struct client *c, const struct share *share,
                                                 slice subject, const struct codec_client_pub *pub,
                                                 slice payload)
@@ -366,12 +367,11 @@ static inline bool can_skip_reply_subject_check(const struct client *c, const st
 
 static inline bool may_be_api_request(const struct client *c, const struct share *share, slice subject)
 {
-    return subject.len > 0 && targets_may_be_api_request(client_delivery(c), &c->principal, share, subject);
+    return subject.len > 0 && targets_may_need_api_check(client_delivery(c), &c->principal, share, subject);
 }
 
-/* Client libraries set an inbox even if the user may not subscribe, so the server drops that reply subject.
- */
-static bool is_reply_inbox_of_publish_only_user(const struct client *c, slice reply)
+/* Client libraries set a reply inbox even if the user may not subscribe. It is dropped, not refused. */
+static bool must_drop_reply_inbox(const struct client *c, slice reply)
 {
     const struct permissions *p = c->principal.perms;
     const struct hardening *h = &client_settings(c->host)->hardening;
@@ -419,7 +419,7 @@ static __attribute__((noinline)) uint32_t give_screened(struct client *c, struct
 {
     const struct delivery_publisher p = {c->principal.perms, allows, c,
                                          client_settings(c->host)->hardening.ignore_targets,
-                                         client_has_deny_list_for_stored_messages(c)};
+                                         client_must_check_stream_reads(c)};
     struct delivery *d = client_delivery(c);
     uint32_t takers;
     return d->host->screen(d, &c->origin, c->principal.account, m, &p, &takers)
@@ -445,7 +445,7 @@ static __attribute__((noinline)) uint32_t give_stamped(struct client *c, const s
     struct stamped room;
     struct message *stamped = stamp_client_message(share, m, c->stamp, &room);
     const uint32_t takers = stamped != NULL ? publish_without_stamp(c, stamped) : 0;
-    stamp_release(&room);
+    stamp_free_message_copy(&room);
     if (stamped == NULL) {
         client_log(c, LOG_ERR, "out of memory");
         client_close(c, CLOSE_PROTOCOL);
@@ -453,7 +453,7 @@ static __attribute__((noinline)) uint32_t give_stamped(struct client *c, const s
     return takers;
 }
 
-static inline uint32_t publish_to_matches(struct client *c, const struct share *share, struct message *m)
+static inline uint32_t stamp_and_publish(struct client *c, const struct share *share, struct message *m)
 {
     return stamp_is_enabled_for_account(share) ? give_stamped(c, share, m) : publish_without_stamp(c, m);
 }
@@ -468,7 +468,7 @@ uint32_t client_publish_message(struct client *c, const struct message *m)
         return 0;
     struct message sized = *m;
     message_sizes(&sized, &sizes);
-    const uint32_t takers = publish_to_matches(c, share, &sized);
+    const uint32_t takers = stamp_and_publish(c, share, &sized);
     client_apply_backpressure(c);
     return takers;
 }
@@ -484,7 +484,7 @@ static __attribute__((noinline)) uint32_t give(struct client *c, const struct co
                         .hdr_text = pub->hdr_text,
                         .size_text = pub->size_text,
                         .body = body};
-    return publish_to_matches(c, account_share(c->principal.account), &m);
+    return stamp_and_publish(c, account_share(c->principal.account), &m);
 }
 
 static inline __attribute__((always_inline)) void
@@ -507,7 +507,7 @@ publish_admitted(struct client *c, const struct share *share, const struct codec
 /* The longest wait for a peer to say whether a stream stores a subject. A query normally ends within 2 s. */
 #define WAIT_MAX_NS (4 * NS_PER_SECOND)
 
-/* A publish that waits for a peer's reply (peer_streams.h). Its connection is parked to keep the order. */
+/* A publish that waits for a peer's reply (peer_streams.h). Its connection is not read, to keep the order. */
 struct waiting_publish {
     struct net_timer timer;
     int64_t since;
@@ -516,8 +516,9 @@ struct waiting_publish {
     uint8_t bytes[];
 };
 
-static bool publish_with_targets(struct client *c, const struct share *share, struct codec_client_pub pub,
-                                 slice subject, slice payload, struct body *body, int64_t waited);
+static bool check_targets_and_publish(struct client *c, const struct share *share,
+                                      struct codec_client_pub pub, slice subject, slice payload,
+                                      struct body *body, int64_t waited);
 
 void client_drop_waiting_publish(struct client *c)
 {
@@ -527,16 +528,16 @@ void client_drop_waiting_publish(struct client *c)
     c->waiting_publish = NULL;
 }
 
-static void retry_publish(void *client)
+static void retry_waiting_publish(void *client)
 {
     struct client *c = client;
     struct waiting_publish *w = c->waiting_publish;
     struct net_loop *l = c->conn.loop;
     /* A reload may have changed the permissions. */
     if (!c->conn.closing && may_publish(c, w->subject) &&
-        !publish_with_targets(c, account_share(c->principal.account), w->pub, w->subject, w->pub.payload,
-                              NULL, l->now - w->since)) {
-        net_arm(l, &w->timer, l->now + WAIT_POLL_NS, retry_publish, c);
+        !check_targets_and_publish(c, account_share(c->principal.account), w->pub, w->subject, w->pub.payload,
+                                   NULL, l->now - w->since)) {
+        net_arm(l, &w->timer, l->now + WAIT_POLL_NS, retry_waiting_publish, c);
         return;
     }
     client_drop_waiting_publish(c);
@@ -565,19 +566,20 @@ static __attribute__((noinline)) void delay_publish(struct client *c, const stru
     memcpy(at, "\r\n", CRLF_SIZE);
     c->waiting_publish = w;
     net_conn_park(&c->conn);
-    net_arm(c->conn.loop, &w->timer, c->conn.loop->now + WAIT_POLL_NS, retry_publish, c);
+    net_arm(c->conn.loop, &w->timer, c->conn.loop->now + WAIT_POLL_NS, retry_waiting_publish, c);
 }
 
-/* Returns false, and has done nothing, if the message must wait. */
-static __attribute__((noinline)) bool publish_with_targets(struct client *c, const struct share *share,
-                                                           struct codec_client_pub pub, slice subject,
-                                                           slice payload, struct body *body, int64_t waited)
+/* Checks the targets, then publishes or refuses. Returns false if the check must first wait for a peer. */
+static __attribute__((noinline)) bool check_targets_and_publish(struct client *c, const struct share *share,
+                                                                struct codec_client_pub pub, slice subject,
+                                                                slice payload, struct body *body,
+                                                                int64_t waited)
 {
     struct delivery *d = client_delivery(c);
     bool must_wait = false;
     struct targets_referral referral;
     targets_referral_init(&referral);
-    if (is_reply_inbox_of_publish_only_user(c, pub.reply))
+    if (must_drop_reply_inbox(c, pub.reply))
         pub.reply = SLICE_EMPTY;
     if (pub.reply.len > 0 && is_forbidden_reply(c, pub.reply)) {
         refuse_reply(c, subject, pub.reply);
@@ -611,7 +613,7 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
           may_be_api_request(c, share, subject)));
     if (!has_targets)
         publish_admitted(c, share, pub, subject, payload, body);
-    else if (!publish_with_targets(c, share, *pub, subject, payload, body, 0))
+    else if (!check_targets_and_publish(c, share, *pub, subject, payload, body, 0))
         delay_publish(c, pub, subject, payload);
 }
 
@@ -674,10 +676,10 @@ static __attribute__((noinline)) size_t count_unstamped(const struct share *shar
     return n;
 }
 
-/* Parses the messages of a train with a copy of the parser, and returns their number. If a mapping applies,
- * they all have one subject, and `mapped` is set to its result. */
-static size_t gather_train(struct client *c, slice in, struct codec_client_event events[TRAIN_MESSAGES_MAX],
-                           slice *mapped)
+/* Parses the messages of a train with a copy of the parser, and returns their number. If a subject mapping
+ * applies, all messages have the same subject, and *mapped is set to the mapped subject. */
+static size_t parse_train_messages(struct client *c, slice in,
+                                   struct codec_client_event events[TRAIN_MESSAGES_MAX], slice *mapped)
 {
     struct delivery *d = client_delivery(c);
     struct account *a = c->principal.account;
@@ -692,7 +694,8 @@ static size_t gather_train(struct client *c, slice in, struct codec_client_event
     const slice routed = mapping == MAPPING_FIXED ? *mapped : first;
     if (mapping == MAPPING_RANDOM || routed.len == 0 || !is_allowed_in_train(c, share, routed))
         return 0;
-    /* A train's reply subjects are checked against the unmapped subject, which would hide JetStream here. */
+    /* Messages to JetStream need a stricter check of their reply subjects. In a train that check sees only
+     * the subject before the mapping, so messages that are mapped to JetStream go one by one. */
     if (mapping == MAPPING_FIXED && c->principal.perms != NULL && targets_is_jetstream_subject(routed) &&
         !targets_is_jetstream_subject(first))
         return 0;
@@ -715,13 +718,13 @@ __attribute__((flatten)) size_t client_publish_train(struct client *c, slice *in
 {
     struct codec_client_event events[TRAIN_MESSAGES_MAX];
     struct train_item items[TRAIN_MESSAGES_MAX];
-    /* A train must fit well between the fill level at which an outbox stalls publishers and its limit. */
+    /* Keep a train small, so that an outbox stalls the publisher before the train can overflow it. */
     size_t bytes = 0, room = client_settings(c->host)->max_pending / 16;
     room = room < TRAIN_BYTES_MAX ? room : TRAIN_BYTES_MAX;
     slice mapped = SLICE_EMPTY;
-    size_t n = allows_trains(c)
-                   ? gather_train(c, slice_first(*in, in->len < room ? in->len : room), events, &mapped)
-                   : 0;
+    size_t n = allows_trains(c) ? parse_train_messages(c, slice_first(*in, in->len < room ? in->len : room),
+                                                       events, &mapped)
+                                : 0;
     if (n == 0)
         return 0;
     /* A copy directly after the parser would make the processor wait for the parser's stores. */

@@ -76,9 +76,9 @@ void client_forget_last_request(struct client *c)
     internal_sub_free(&r->box, NULL);
 }
 
-/* Subscribes to the reply subject of the client's last request. If that subject is invalid, the server does
- * not wait for the reply. */
-static void watch_reply(struct client *c, slice reply)
+/* Subscribes to the reply subject of the client's last request, so that the connection closes only after the
+ * reply. If that subject is invalid, the server does not wait for the reply. */
+static void watch_for_reply_to_last_request(struct client *c, slice reply)
 {
     struct net_loop *l = c->conn.loop;
     struct last_request *r = must_calloc(1, sizeof *r);
@@ -113,6 +113,6 @@ bool client_retiring_admits(struct client *c, const struct codec_client_pub *pub
         return false;
     }
     client_forget_last_request(c);
-    watch_reply(c, pub->reply);
+    watch_for_reply_to_last_request(c, pub->reply);
     return true;
 }

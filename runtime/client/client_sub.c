@@ -48,8 +48,8 @@ void client_subs_exceeded(struct client *c)
                     c->label);
 }
 
-/* Some clients subscribe to such an inbox for each request. */
-static inline bool is_single_default_inbox(slice subject)
+/* A fast test for "_INBOX." followed by a literal token. Some clients subscribe to one for each request. */
+static inline bool is_inbox_with_literal_2nd_token(slice subject)
 {
     const size_t at = sizeof "_INBOX." - 1;
     return subject.len > at && slice_starts(subject, SLICE_LIT("_INBOX.")) && subject.ptr[at] != '*' &&
@@ -61,8 +61,8 @@ static bool is_admitted(const struct client *c, slice subject, slice queue)
 {
     return c->speech != NULL ? client_may_subscribe_part(c, subject, queue)
                              : permissions_subscribe(c->principal.perms, subject, queue) &&
-                                   (c->principal.perms == NULL || is_single_default_inbox(subject) ||
-                                    !client_is_pattern_too_wide_for_inbox(c, subject, subject));
+                                   (c->principal.perms == NULL || is_inbox_with_literal_2nd_token(subject) ||
+                                    !client_must_hide_foreign_inbox(c, subject, subject));
 }
 
 static void warn_if_wide(const struct client *c, const struct sub *sub)
@@ -78,7 +78,7 @@ static void warn_if_wide(const struct client *c, const struct sub *sub)
 }
 
 /* Every client may have a few subscriptions despite the memory limit, so that it can still make requests. */
-static bool lacks_memory_for(const struct client *c, const struct codec_client_sub *ev)
+static bool lacks_memory_for_subscription(const struct client *c, const struct codec_client_sub *ev)
 {
     enum { SUBSCRIPTION_BYTES = 256, FEW_SUBSCRIPTIONS = 32 };
     if (c->subs.count < FEW_SUBSCRIPTIONS ||
@@ -100,7 +100,7 @@ static bool may_subscribe(struct client *c, const struct codec_client_sub *ev)
         return refuse(c, ev);
     if (s->max_sub_tokens > 0 && codec_subject_scan(ev->subject).tokens > s->max_sub_tokens)
         return refuse_tokens(c, ev);
-    if (principal_is_full(&c->principal, c->subs.count) || lacks_memory_for(c, ev)) {
+    if (principal_is_full(&c->principal, c->subs.count) || lacks_memory_for_subscription(c, ev)) {
         client_subs_exceeded(c);
         return false;
     }
@@ -123,7 +123,7 @@ static bool needs_filter(const struct principal *p, slice subject, slice queue)
     return (may_be_inbox && p->checks_deliveries) ||
            (p->perms != NULL &&
             (permissions_needs_filter(p->perms, subject, queue) ||
-             (!is_single_default_inbox(subject) && may_match_foreign_inbox(p->perms, subject))));
+             (!is_inbox_with_literal_2nd_token(subject) && may_match_foreign_inbox(p->perms, subject))));
 }
 
 /* 0, -EINVAL for a subject that is none, or -ENOMEM. */
@@ -150,7 +150,7 @@ static int add_sub(struct client *c, const struct codec_client_sub *ev, enum del
     }
     *out = sub;
     const bool follows = shadows_follow(&c->shadows, c->principal.account, sub, &c->conn.loop->reader);
-    if (ev->queue.len > 0 && client_has_deny_list_for_stored_messages(c))
+    if (ev->queue.len > 0 && client_must_check_stream_reads(c))
         receivers_invalidate_survey_replies(client_delivery(c));
     return follows ? 0 : -ENOMEM;
 }

@@ -63,7 +63,7 @@ static void note_stall(struct origin *from, const struct outbox *o)
 
 static inline bool needs_grant_check_on_delivery(const struct client *to, const struct message *m)
 {
-    return m->shown.len > 0 && to->principal.perms != NULL && grants_delivery_is_marked(m->reply);
+    return m->shown.len > 0 && to->principal.perms != NULL && grants_delivery_needs_check(m->reply);
 }
 
 static bool is_withdrawn_delivery(const struct client *to, const struct message *m)
@@ -76,7 +76,7 @@ static bool is_withdrawn_delivery(const struct client *to, const struct message 
 static void report_unenforced_denial(const struct client *c, const char *what, slice subject, slice key,
                                      const char *rule)
 {
-    /* The outbox lock protects the CONNECT options, but not the login's JWT, whose user is in the label. */
+    /* Take the user from the CONNECT options, because the outbox lock does not guard the login's JWT. */
     const struct codec_connect *said = client_said(c);
     const slice user = said == NULL ? SLICE_EMPTY : said->nkey.len > 0 ? said->nkey : said->user;
     char quoted[CLIENT_QUOTE_MAX], refusal[CLIENT_QUOTE_MAX + 2 * PERMISSIONS_RULE_TEXT];
@@ -87,7 +87,7 @@ static void report_unenforced_denial(const struct client *c, const char *what, s
                                                         c->label, refusal, key, rule});
 }
 
-bool client_is_pattern_too_wide_for_inbox(const struct client *c, slice pattern, slice subject)
+bool client_must_hide_foreign_inbox(const struct client *c, slice pattern, slice subject)
 {
     if (!permissions_inbox_may_be_foreign(c->principal.perms, subject) ||
         permissions_is_single_inbox_pattern(pattern))
@@ -108,7 +108,7 @@ bool client_may_receive(struct client *c, const struct delivery *d, struct accou
         is_wide = !permissions_is_single_inbox_pattern(sub_subject(sub)) ||
                   !codec_subject_matches(sub_subject(sub), subject);
     if (permissions_receive(p, subject, queue) &&
-        !(is_wide && client_is_pattern_too_wide_for_inbox(c, SLICE_LIT(">"), subject)))
+        !(is_wide && client_must_hide_foreign_inbox(c, SLICE_LIT(">"), subject)))
         return true;
     client_withhold(c, d, a, subject, queue);
     return false;
@@ -116,8 +116,8 @@ bool client_may_receive(struct client *c, const struct delivery *d, struct accou
 
 static bool denies_stored_subject(const struct client *to, slice shown, slice queue)
 {
-    return shown.len > 0 && (client_has_deny_list_for_stored_messages(to)
-                                 ? permissions_deny_stored_subject(to->principal.perms, shown, queue)
+    return shown.len > 0 && (client_must_check_stream_reads(to)
+                                 ? permissions_is_stored_subject_denied(to->principal.perms, shown, queue)
                                  : !permissions_deliver(to->principal.perms, shown, queue));
 }
 
@@ -128,7 +128,7 @@ static bool is_denied_by_permissions(const struct client *to, const struct sub *
 {
     const struct permissions *p = to->principal.perms;
     return !permissions_receive(p, m->subject, sub_queue(sub)) ||
-           client_is_pattern_too_wide_for_inbox(to, sub_subject(sub), m->subject) ||
+           client_must_hide_foreign_inbox(to, sub_subject(sub), m->subject) ||
            denies_stored_subject(to, m->shown, sub_queue(sub)) ||
            permissions_hides_mqtt(p, m->subject, sub_queue(sub)) || is_withdrawn_delivery(to, m);
 }
@@ -172,16 +172,15 @@ static __attribute__((noinline)) bool withhold_if_denied(const struct delivery *
     return true;
 }
 
-/* A consumer's delivery to an allowed inbox is checked too, because its stored subject may be denied. */
-static inline bool needs_delivery_permission_check(const struct client *to, const struct sub *sub,
-                                                   const struct message *m)
+/* A consumer's delivery may need a check even on an allowed inbox, as its stream subject may be denied. */
+static inline bool must_check_delivery(const struct client *to, const struct sub *sub,
+                                       const struct message *m)
 {
     return (sub->flags & CLIENT_SUB_FILTERED) ||
-           (m->shown.len > 0 &&
-            (client_has_deny_list_for_stored_messages(to) || needs_grant_check_on_delivery(to, m)));
+           (m->shown.len > 0 && (client_must_check_stream_reads(to) || needs_grant_check_on_delivery(to, m)));
 }
 
-/* An HTTP client reads its replies from a queue on its own loop, outside any delivery. */
+/* An HTTP client reads its replies from a queue after their delivery has ended, so d->account is stale. */
 static struct account *account_of_message(const struct client *c, const struct delivery *d)
 {
     return c->kind == CLIENT_HTTP ? c->principal.account : d->account;
@@ -193,15 +192,15 @@ enum get_reply client_check_get_reply(struct client *c, const struct delivery *d
     char text[CLIENT_QUOTE_MAX], rule[PERMISSIONS_RULE_TEXT];
     struct codec_out subject = codec_out_on(text, sizeof text);
     const struct permissions *p = c->principal.perms;
-    const enum get_reply kind = get_reply_check(p, m, queue, &subject);
-    if (client_has_deny_list_for_stored_messages(c)) {
+    const enum get_reply kind = get_reply_check_against_deny_list(p, m, queue, &subject);
+    if (client_must_check_stream_reads(c)) {
         if (kind != GET_REPLY_ALLOWED)
             client_withhold(c, d, account_of_message(c, d), codec_out_slice(&subject), queue);
         return kind;
     }
     const slice stored = m->shown.len > 0 ? m->shown : codec_out_slice(&subject);
     if (kind != GET_REPLY_ALLOWED ||
-        (m->shown.len > 0 && permissions_deny_stored_subject(p, m->shown, queue)))
+        (m->shown.len > 0 && permissions_is_stored_subject_denied(p, m->shown, queue)))
         report_unenforced_denial(c, "the stored message", stored, SLICE_EMPTY,
                                  permissions_rule(p, false, stored, queue, rule));
     return GET_REPLY_ALLOWED;
@@ -212,22 +211,22 @@ bool client_must_withhold_stored_message(struct client *c, const struct delivery
 {
     if (!c->principal.denies_reading)
         return false;
-    if (!client_has_deny_list_for_stored_messages(c) || !denies_stored_subject(c, m->shown, queue))
+    if (!client_must_check_stream_reads(c) || !denies_stored_subject(c, m->shown, queue))
         return client_check_get_reply(c, d, queue, m) != GET_REPLY_ALLOWED;
     client_withhold(c, d, account_of_message(c, d), m->shown, queue);
     return true;
 }
 
-/* Returns whether the message is the denied reply to a get. The client then has an error in its place, unless
- * more of a batch follows. The caller holds the outbox lock. */
-static __attribute__((noinline)) bool replace_denied_get(struct delivery *d, struct client *to,
-                                                         struct sub *sub, const struct message *m)
+/* Returns true if the message is the reply to a get, and the deny list hides it. The client is sent an error
+ * instead, unless more messages of the batch follow. The caller holds the outbox lock. */
+static __attribute__((noinline)) bool replace_denied_get_reply(struct delivery *d, struct client *to,
+                                                               struct sub *sub, const struct message *m)
 {
     const enum get_reply kind = client_check_get_reply(to, d, sub_queue(sub), m);
     if (kind == GET_REPLY_ALLOWED || kind == GET_REPLY_DENIED_IN_BATCH)
         return kind != GET_REPLY_ALLOWED;
     struct message_sizes sizes;
-    struct message error = get_reply_refusal(kind, m);
+    struct message error = get_reply_make_denial_message(kind, m);
     message_sizes(&error, &sizes);
     begin_count(&to->conn.out, sub);
     message_frame(&error, sub_sid(sub), error.hdr.len > 0 && to->headers, &to->conn.out, &d->loop->touched);
@@ -239,9 +238,10 @@ static __attribute__((noinline)) size_t count_allowed(const struct client *to, c
                                                       struct message_train train)
 {
     for (size_t i = 0; i < train.count; i++) {
-        const struct message m = message_of_train(train, i);
+        const struct message m = message_train_at(train, i);
         struct codec_out no_room = codec_out_on(NULL, 0);
-        if (get_reply_check(to->principal.perms, &m, sub_queue(sub), &no_room) != GET_REPLY_ALLOWED)
+        if (get_reply_check_against_deny_list(to->principal.perms, &m, sub_queue(sub), &no_room) !=
+            GET_REPLY_ALLOWED)
             return i;
     }
     return train.count;
@@ -260,7 +260,7 @@ static inline enum delivery_verdict judge(const struct delivery *d, struct clien
     if (o->stalls && from->from == FROM_CLIENT && client_settings(to->host)->no_stall &&
         outbox_is_nearly_full(o))
         return DELIVERY_NO;
-    if (needs_delivery_permission_check(to, sub, m) && withhold_if_denied(d, to, sub, m))
+    if (must_check_delivery(to, sub, m) && withhold_if_denied(d, to, sub, m))
         return DELIVERY_NO;
     return DELIVERY_YES;
 }
@@ -290,12 +290,12 @@ static enum delivery_verdict client_take(struct delivery *d, struct origin *from
     if (verdict == DELIVERY_NOT_NOW || (o->stalls && verdict == DELIVERY_YES))
         note_stall(from, o);
     if (verdict != DELIVERY_YES) {
-        d->denied_shown |= needs_delivery_permission_check(to, sub, m) &&
-                           denies_stored_subject(to, m->shown, sub_queue(sub));
+        d->denied_shown |=
+            must_check_delivery(to, sub, m) && denies_stored_subject(to, m->shown, sub_queue(sub));
         outbox_unlock(o);
         return verdict;
     }
-    if (to->principal.denies_reading && replace_denied_get(d, to, sub, m)) {
+    if (to->principal.denies_reading && replace_denied_get_reply(d, to, sub, m)) {
         outbox_unlock(o);
         return DELIVERY_YES;
     }
@@ -330,21 +330,22 @@ static size_t take_train(struct delivery *d, struct origin *from, struct sub *su
     if (sub->max > 0 && sub->max - sub->delivered < train.count)
         train.count = (size_t)(sub->max - sub->delivered);
     for (size_t i = 1; (sub->flags & CLIENT_SUB_FILTERED) && i < train.count; i++) {
-        const struct message m = message_of_train(train, i);
+        const struct message m = message_train_at(train, i);
         if (slice_eq(m.subject, train.items[0].subject) ? is_withdrawn_delivery(to, &m)
                                                         : is_denied_by_permissions(to, sub, &m))
             train.count = i;
     }
     if (to->principal.denies_reading && (train.count = count_allowed(to, sub, train)) == 0) {
         outbox_unlock(o);
-        struct message first = message_of_train(train, 0);
+        struct message first = message_train_at(train, 0);
         return client_take(d, from, sub, &first) == DELIVERY_YES;
     }
     uint64_t msgs = o->msgs, bytes = o->bytes;
     begin_count(o, sub);
-    message_frame_train(train, sub_sid(sub), to->headers, o, &d->loop->touched);
+    message_write_train_to_outbox(train, sub_sid(sub), to->headers, o, &d->loop->touched);
     size_t taken = (size_t)(o->msgs - msgs);
-    bytes = to->headers ? o->bytes - bytes : message_train_size((struct message_train){train.items, taken});
+    bytes = to->headers ? o->bytes - bytes
+                        : message_train_total_bytes((struct message_train){train.items, taken});
     o->last = d->loop->now;
     end_count(to, sub, taken);
     for (size_t i = 0; i < taken; i++)
@@ -356,8 +357,9 @@ static size_t take_train(struct delivery *d, struct origin *from, struct sub *su
     return taken;
 }
 
-/* Appends the client's deny entries. A list that the members of a queue group share is added once. */
-static void add_deny_entries(const struct client *to, const struct sub *sub, struct codec_out *entries)
+/* Appends the client's deny entries, unless they repeat the last ones, as is usual in a queue group. */
+static void write_deny_list_for_survey(const struct client *to, const struct sub *sub,
+                                       struct codec_out *entries)
 {
     const size_t before = entries->len;
     permissions_write_subscribe_denies(to->principal.perms, sub_queue(sub), entries);
@@ -372,12 +374,12 @@ void client_survey_receiver(struct delivery *d, const struct origin *, struct ac
 {
     struct client *to = (struct client *)sub->target;
     outbox_lock(&to->conn.out);
-    const bool hides = client_has_deny_list_for_stored_messages(to),
+    const bool hides = client_must_check_stream_reads(to),
                is_checked = hides || (sub->flags & CLIENT_SUB_FILTERED);
     if (to->conn.out.state == OUTBOX_OPEN && !sub_closed(sub) &&
         !(is_checked && is_denied_by_permissions(to, sub, &(struct message){.subject = subject}))) {
         if (hides && s->stored.len == 0)
-            add_deny_entries(to, sub, &s->entries);
+            write_deny_list_for_survey(to, sub, &s->entries);
         if (hides && denies_stored_subject(to, s->stored, sub_queue(sub))) {
             client_withhold(to, d, a, s->stored, sub_queue(sub));
             s->denies = true;
@@ -400,7 +402,7 @@ static const char *non_delivery_reason(const struct client *to, const struct ori
     const struct outbox *o = &to->conn.out;
     if ((const void *)to == from->self && from->no_echo)
         return "Not delivered because of no echo";
-    if (needs_delivery_permission_check(to, sub, m) && is_denied_by_permissions(to, sub, m))
+    if (must_check_delivery(to, sub, m) && is_denied_by_permissions(to, sub, m))
         return "Not delivered because subscription denies this subject";
     if (sub_closed(sub))
         return sub->max > 0 && sub->delivered >= sub->max ? "Not delivered because auto-unsubscribe exceeded"

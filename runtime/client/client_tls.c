@@ -1,6 +1,6 @@
 #include "client/client_private.h"
 
-#include "base/memory_budget.h"
+#include "base/memory_admit.h"
 #include "base/duration.h"
 #include "websocket/upgrade.h"
 
@@ -96,7 +96,7 @@ bool client_check_pin(struct client *c)
     return false;
 }
 
-bool client_close_unless_ca_is_trusted(struct client *c)
+bool client_keep_open_if_ca_trusted(struct client *c)
 {
     const struct client_settings *s = settings_of(c);
     struct net_tls_context *tls = c->kind == CLIENT_PLAIN  ? s->tls
@@ -130,7 +130,7 @@ void client_secured(struct net_conn *conn, const char *error)
         client_close(c, CLOSE_TLS);
         return;
     }
-    if (!client_close_unless_ca_is_trusted(c)) /* A reload may have come during the handshake. */
+    if (!client_keep_open_if_ca_trusted(c)) /* A reload may have come during the handshake. */
         return;
     if (client_tls_map(c))
         read_certificate(c);
@@ -242,11 +242,8 @@ size_t client_sniff(struct client *c, slice in)
 /* Reserve a place; false when the server is full: INFO is out, then the error. */
 static bool reserve_place(struct client *c)
 {
-    /* The estimated size of a connection, and how many connections are allowed even when memory is short. */
-    enum { CONNECTION_BYTES = 16 << 10, FEW_CONNECTIONS = 32 };
     struct client_host *h = c->host;
-    bool fits = memory_budget_admits_client(h->env->memory, CONNECTION_BYTES) ||
-                ledger_used(&h->connections) < FEW_CONNECTIONS;
+    bool fits = memory_admits_connection(h->env->memory, ledger_used(&h->connections));
     c->counted = fits && ledger_reserve(&h->connections, 1);
     if (c->counted)
         return true;
@@ -301,7 +298,7 @@ void client_begin_upgraded(struct client *c)
         client_close(c, CLOSE_TLS);
         return;
     }
-    if (!client_close_unless_ca_is_trusted(c))
+    if (!client_keep_open_if_ca_trusted(c))
         return;
     if (c->conn.tls != NULL && client_tls_map(c))
         read_certificate(c);

@@ -110,9 +110,9 @@ static bool requests_trace(const struct client *c, slice hdr, struct msg_trace_r
            msg_trace_parse_request(hdr, ask);
 }
 
-/* The user has no permission for the trace's destination, so the trace goes only to its own connection. */
-static void trace_anonymously(struct client *c, const struct codec_client_pub *pub, slice payload,
-                              struct body *body, const struct msg_trace_request *ask)
+/* Publishes with an anonymous trace (msg_trace.h), as the user may not publish to the trace's destination. */
+static void publish_with_anonymous_trace(struct client *c, const struct codec_client_pub *pub, slice payload,
+                                         struct body *body, const struct msg_trace_request *ask)
 {
     struct msg_trace t;
     SCOPED_OUT text = {.grow = array_grow_out};
@@ -134,7 +134,7 @@ static void publish_with_trace_request(struct client *c, const struct codec_clie
         msg_trace_end(&t, client_delivery(c));
         break;
     case TRACE_ANONYMOUSLY:
-        trace_anonymously(c, pub, payload, body, ask);
+        publish_with_anonymous_trace(c, pub, payload, body, ask);
         break;
     case PUBLISH:
         client_publish_now(c, pub, payload, body);

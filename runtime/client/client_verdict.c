@@ -103,16 +103,16 @@ static void set_user_from_oidc_token(slice user, struct codec_connect *o)
         o->jwt = SLICE_EMPTY;
 }
 
-/* Stores the user that the check has selected in the client's options, so that the log, a later CONNECT
- * without a user, and a reload all use it. */
-static void adopt_identity(struct client *c, const struct auth *a)
+/* Copies the authenticated user into the client's options, so that the log, a later CONNECT without a user,
+ * and a reload all use that user. */
+static void store_authenticated_user(struct client *c, const struct auth *a)
 {
     struct codec_connect o = client_options_so_far(c);
     client_fill_implicit_user(a, &o);
     if (a->reason == AUTH_OIDC)
         set_user_from_oidc_token(auth_oidc_user(a), &o);
     if (a->unnamed != NULL || a->reason == AUTH_OIDC)
-        client_keep_options(c, &o);
+        client_store_options(c, &o);
 }
 
 static void keep_proxy(struct client *c, const struct auth *a)
@@ -251,7 +251,7 @@ void client_apply_auth_result(struct client *c, struct auth_attempt *t)
     free(c->stamp);
     c->stamp = stamp_value_new(auth_verified_name(&t->auth, accounts_now(&c->host->accounts)), "");
     c->principal.has_second_password = t->auth.is_second;
-    adopt_identity(c, &t->auth);
+    store_authenticated_user(c, &t->auth);
     keep_proxy(c, &t->auth);
     principal_begin_login(&c->principal, &c->conn, c->host->env, &t->auth.login, on_expired, c);
     bool bound = client_bind(c, t->auth.account, t->auth.permissions);

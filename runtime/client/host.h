@@ -74,7 +74,7 @@ struct client_settings {
     uint32_t max_traced_msg_len; /* 0: no limit */
 
     bool proxy_protocol;                     /* a load balancer may say who the client is */
-    struct codec_json_strings proxy_senders; /* who may send PROXY headers; empty: private networks */
+    struct codec_json_strings proxy_senders; /* allowed PROXY senders; empty: private networks */
     struct hardening hardening;
     enum client_tls_mode tls_mode;
     struct net_tls_context *tls;
@@ -173,7 +173,7 @@ struct client_host {
     _Atomic uint64_t slow_links[PEER_KINDS], stale_links[PEER_KINDS];
     const uint8_t *seed, *xseed;                      /* of the server's own keys: Ed25519 and X25519 */
     _Atomic(struct server_key *) keys[NKEY_ALGS + 1]; /* see server_keys.h */
-    /* The keys for password digests (login_record_add_secret). The first is this server's; 0 is none. */
+    /* The keys for password digests (login_record.h). The first is this server's. 0 means no key. */
     _Atomic uint64_t login_secrets[LOGIN_SECRETS_MAX];
     atomic_uint peer_secrets;          /* how many secrets of other servers were ever added */
     _Atomic int callouts;              /* logins that the auth callout service is asked about */

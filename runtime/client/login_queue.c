@@ -66,7 +66,7 @@ static bool start_job(struct login_queue *q, struct login_entry *e)
     e->timed_out = !verified && !e->recheck && q->loop->now - e->since >= LOGIN_WAIT_MAX_NS;
     e->runs = !verified && !e->timed_out && !e->abandoned;
     if (verified)
-        auth_pass_work(e->auth, verified_cache_slot(q, e)->is_second);
+        auth_mark_already_verified(e->auth, verified_cache_slot(q, e)->is_second);
     return env_job(q->loop->el, &job) == 0;
 }
 

@@ -49,7 +49,7 @@ struct login_lane {
 struct login_verified {
     uint8_t digest[AUTH_DIGEST];
     int64_t until;
-    bool is_second; /* The login has used the user's second password. */
+    bool is_second; /* The login matched the second entry of the user's `password` list. */
 };
 
 /* All members are private. */

@@ -40,8 +40,8 @@ struct record {
     uint64_t key;
     uint64_t hashed; /* a digest of the name and the bcrypt hash, which any server with that hash can match */
     uint64_t site;   /* a digest of the site's name; 0: it has none */
-    /* The server that wrote the record keeps its digest keys across restarts. Release 0.6.0 omits this
-     * member, because its key for a plaintext password ended with the process. */
+    /* The server that wrote the record keeps its digest keys across restarts. This is false in records of
+     * release 0.6.0, whose key for plaintext passwords was lost when the process ended. */
     bool lasting;
 };
 
@@ -125,7 +125,7 @@ static struct credentials credentials_of(struct client_host *h, const struct use
     return (struct credentials){single->user, single->token.len > 0 ? single->token : single->password};
 }
 
-void login_record_add_secret(struct client_host *h, slice id, bool is_own)
+void login_record_add_digest_key(struct client_host *h, slice id, bool is_own)
 {
     /* A volume ID has only 47 random bits, so many hash rounds make it expensive to guess the ID. */
     enum { ROUNDS = 4096 };
@@ -142,24 +142,25 @@ void login_record_add_secret(struct client_host *h, slice id, bool is_own)
 
 /* The keys that a password's digest can use. */
 enum {
-    /* The key is the server's name. It serves for a bcrypt hash, whose salt makes the digest hard to guess.
-     */
+    /* The server's name, for a bcrypt password. It need not be secret, as bcrypt's salt prevents guessing. */
     KEY_OF_NAME,
     KEY_OF_PROCESS,    /* a secret of this process, for a plaintext password on a server without a store */
-    KEY_OF_OWN_VOLUME, /* login_secrets[0]; higher values are other members' secrets */
+    KEY_OF_OWN_VOLUME, /* login_secrets[0]; higher values select the secrets of other servers */
     KEYS = KEY_OF_OWN_VOLUME + LOGIN_SECRETS_MAX
 };
 
-static uint64_t digest_secret_for_key(struct client_host *h, unsigned key)
+static uint64_t volume_secret_for_digest_key(struct client_host *h, unsigned key)
 {
     return key < KEY_OF_OWN_VOLUME ? 0 : atomic_load(&h->login_secrets[key - KEY_OF_OWN_VOLUME]);
 }
 
-/* Sets the record's `password`, `key` and `hashed`. Returns false on allocation failure. */
+/* Computes the record's digests: r->key from the secret that `key` selects, and r->password from that secret
+ * plus the credentials. With KEY_OF_NAME, r->hashed is a digest of just the credentials. Returns false on
+ * allocation failure. */
 static bool digest_password(struct client_host *h, struct credentials c, unsigned key, struct record *r)
 {
     char secret[sizeof(uint64_t) * 2 + 1];
-    snprintf(secret, sizeof secret, "%016" PRIx64, digest_secret_for_key(h, key));
+    snprintf(secret, sizeof secret, "%016" PRIx64, volume_secret_for_digest_key(h, key));
     const slice parts[] = {key == KEY_OF_NAME      ? client_settings(h)->info.server_name
                            : key == KEY_OF_PROCESS ? slice_make(h->seed, CODEC_NKEY_KEY)
                                                    : slice_str(secret),
@@ -173,7 +174,7 @@ static unsigned choose_password_digest_key(struct client_host *h, slice password
 {
     if (accounts_is_bcrypt(password))
         return KEY_OF_NAME;
-    return digest_secret_for_key(h, KEY_OF_OWN_VOLUME) != 0 ? KEY_OF_OWN_VOLUME : KEY_OF_PROCESS;
+    return volume_secret_for_digest_key(h, KEY_OF_OWN_VOLUME) != 0 ? KEY_OF_OWN_VOLUME : KEY_OF_PROCESS;
 }
 
 /* Returns whether MQTT clients need credentials, or get a `no_auth_user` of the configuration. */
@@ -189,7 +190,7 @@ static bool requires_login(struct client_host *h, const struct accounts *t)
 static bool describe_jwt(const struct jwt *user, const struct jwt *account, bool called_out,
                          struct stored_jwt *out)
 {
-    const struct claim_signer *signer = jwt_signer(account, user->issuer);
+    const struct claim_signer *signer = jwt_find_signing_key(account, user->issuer);
     const struct claim_user_limits *limits =
         signer != NULL && signer->scoped ? &signer->template : &user->user.limits;
     *out =
@@ -293,7 +294,7 @@ static const char *check_jwt_user(struct login_record_check *c, const struct acc
     const struct claim_signer *signer;
     const bool has_signer =
         trust_key_may_sign_users(trust, account, j->signer.len > 0 ? j->signer : j->account, &signer);
-    if (!trust_admits(trust, j->account) || !trust_key_has_signed(trust, account))
+    if (!trust_allows_account(trust, j->account) || !trust_operator_has_signed(trust, account))
         return "its account is no longer trusted";
     if (login_is_revoked(&account->account.revocations, j->user, j->issued))
         return "its user was revoked";
@@ -323,7 +324,8 @@ static const char *check_callout_user(struct login_record_check *c, const struct
     char id[NKEY_ID_MAX];
     if (callout == NULL || !slice_eq(nkey_id(callout->issuer, id), r->callout))
         return refuse_unknown(c, r, "the auth callout was removed or has another issuer");
-    return !r->defaults || permissions_publish(accounts_callout_permissions(t, c->account), NULL, c->subject)
+    return !r->defaults ||
+                   permissions_publish(accounts_callout_default_perms(t, c->account), NULL, c->subject)
                ? NULL
                : forbidden;
 }
@@ -335,7 +337,7 @@ static const char *check_one_password(struct login_record_check *c, struct crede
 {
     for (unsigned key = 0; r->key != 0 && key < KEYS; key++) {
         struct record now;
-        if (key >= KEY_OF_OWN_VOLUME && digest_secret_for_key(c->host, key) == 0)
+        if (key >= KEY_OF_OWN_VOLUME && volume_secret_for_digest_key(c->host, key) == 0)
             continue;
         if (!digest_password(c->host, credentials, key, &now))
             return no_memory;
@@ -348,8 +350,8 @@ static const char *check_one_password(struct login_record_check *c, struct crede
     return NULL;
 }
 
-/* The recorded password may now be the user's first or second one. A match with either decides. Without a
- * match, a password that this server cannot check may still be the right one. */
+/* Compares the recorded password with the user's first and second one. Returns NULL after a match, or else
+ * the reason to refuse. If a comparison is impossible here, it sets c->incomplete and returns NULL. */
 static const char *check_password(struct login_record_check *c, const struct user *u, const struct record *r)
 {
     const bool was_incomplete = c->incomplete, has_second = u != NULL && u->second_password.len > 0;
@@ -430,8 +432,8 @@ static bool read_record(slice text, uint8_t room[CLIENT_INFO_ROOM], struct recor
     return text.len == 0 || codec_json_read(&record_table, r, text, &options, &error);
 }
 
-/* Returns whether only the password is unchecked, because an earlier release stored it in a form that cannot
- * be checked. The user must still exist, and check_login has found that it may publish. */
+/* Returns whether the will is allowed although its password cannot be checked: an earlier release wrote the
+ * record, and the user still exists. check_login has already verified the permission to publish. */
 static bool has_uncheckable_legacy_password(const struct login_record_check *c, const struct record *r)
 {
     if (r->lasting || (r->key == 0 && c->record.len > 0) ||
@@ -461,7 +463,7 @@ const char *login_record_refusal(struct login_record_check *c)
     return why != NULL && why != no_memory && has_uncheckable_legacy_password(c, &r) ? NULL : why;
 }
 
-bool login_record_awaits_account(struct client_host *h, slice record)
+bool login_record_is_account_loading(struct client_host *h, slice record)
 {
     uint8_t room[CLIENT_INFO_ROOM];
     struct record r;

@@ -18,8 +18,8 @@
  * Returns false on allocation failure. */
 bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *out, bool *configured);
 
-/* Writes two digests: one of the client's verified identity, which is 0 for a client without a name, and one
- * of its subscribe lists. Returns false on allocation failure. */
+/* Sets *user to a digest of the client's verified identity, or 0 if it has no name, and *reader to a digest
+ * of its subscribe permissions. Returns false on allocation failure. */
 bool login_record_digest_user_and_permissions(const struct client *c, uint64_t *user, uint64_t *reader);
 
 struct login_record_check {
@@ -32,15 +32,16 @@ struct login_record_check {
     bool incomplete; /* output: the login was at another site, and this server cannot check it */
 };
 
-/* Returns why the user may no longer publish to the subject, as a static text, or NULL. A login at this site
- * that cannot be checked is refused, except for a password that an earlier release has stored. */
+/* Returns why the user may no longer publish to the subject, as a static text, or NULL. If the user logged in
+ * at this site (see above) but the server cannot check the login, it refuses. The exception is a password
+ * login that an earlier release has recorded, if that user still exists. */
 const char *login_record_refusal(struct login_record_check *c);
-/* Returns true while an account that the check needs is being loaded. Ask again after ACCOUNTS_RETRY_NS. */
-bool login_record_awaits_account(struct client_host *h, slice record);
+/* Returns true while the record's JWT account is being loaded. Call it again after ACCOUNTS_RETRY_NS. */
+bool login_record_is_account_loading(struct client_host *h, slice record);
 
-/* [any] Derives a secret that keys the digests of plaintext passwords, in about two milliseconds. The ID is
- * that of this server's volume, or of another member's. Such an ID outlasts a restart, and the members know
- * each other's. Beyond LOGIN_SECRETS_MAX, the oldest secret of another member is forgotten. */
-void login_record_add_secret(struct client_host *h, slice id, bool is_own);
+/* [any] Derives a key for the digests of plaintext passwords from a volume ID, in about 2 ms. `is_own` says
+ * whether the volume is this server's. Volume IDs survive a restart, and the servers of a cluster know each
+ * other's. Beyond LOGIN_SECRETS_MAX keys, the oldest key of another server is dropped. */
+void login_record_add_digest_key(struct client_host *h, slice id, bool is_own);
 
 #endif

@@ -7,7 +7,7 @@
 
 enum {
     X25519_AT = NKEY_ALGS
-}; /* the X25519 key's index in client_host.keys; the others have their nkey_alg */
+}; /* the X25519 key's index in client_host.keys; other keys are indexed by their nkey_alg */
 
 static void free_key(struct server_key *k)
 {
@@ -27,7 +27,7 @@ static struct server_key *make_key(struct client_host *h, enum nkey_alg alg, boo
         k->public = slice_make(memcpy(k->public_room, known.ptr, known.len), known.len);
     } else {
         env_random(h->env, k->seed.secret, CODEC_NKEY_KEY);
-        k->public = nkey_public_text(&k->seed, k->public_room);
+        k->public = nkey_public_text_of_seed(&k->seed, k->public_room);
     }
     k->id = nkey_id(k->public, k->id_room);
     if (k->id.len > 0 && k->id.len <= NKEY_ID_MAX)

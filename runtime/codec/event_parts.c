@@ -170,8 +170,8 @@ static struct codec_value *values_of(struct codec_value *headers, slice name)
 
 #define HEADERS_MAX 1024 /* above that the block is kept as it is: looking names up is quadratic */
 
-/* Builds the object of headers. The `fields` values share one array, of which each header name gets a part.
- * The first pass counts the values, and the second stores them. */
+/* Builds an object that maps each header name to an array of its values. `fields` is the number of header
+ * lines. The first pass counts each name's values, and the second stores them in one shared allocation. */
 static bool headers_object(slice block, size_t fields, struct codec_value *headers, unsigned *status,
                            slice *text, struct codec_arena *arena)
 {

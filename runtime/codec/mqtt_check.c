@@ -1,5 +1,5 @@
-/* mqtt_check.c: which MQTT events can be encoded. It applies the parser's own checks to an event's fields,
- * and the rules on reason codes and response topics that the parser leaves to its caller. */
+/* mqtt_check.c: validates an MQTT event before it is encoded. It applies the parser's own checks to the
+ * fields, and also the rules on reason codes and response topics that the parser leaves to its caller. */
 #include "codec/mqtt_encode.h"
 #include "codec/payload_rules.h"
 #include <midge/mqtt_reason.h>
@@ -127,7 +127,7 @@ static enum codec_refusal check_filters(const struct codec_mqtt_event *e)
         if (!codec_mqtt_filter_next(&rest, with_options, &f))
             return CODEC_REFUSED_FILTER;
         why = codec_mqtt_filter_check(&f, with_options);
-        /* The byte of options follows the filter. It can have reserved bits, for which `f` has no member. */
+        /* Check the raw options byte after the filter, because `f` does not show its reserved bits. */
         if (why == CODEC_ACCEPTED && with_options &&
             !mqtt_options_valid(f.filter.ptr[f.filter.len], e->version))
             return CODEC_REFUSED_FILTER;

@@ -18,7 +18,7 @@ static uint16_t crc16(const uint8_t *p, size_t n)
     return (uint16_t)crc;
 }
 
-size_t codec_nkey_decode_checked(slice text, uint8_t *out, size_t cap)
+size_t codec_nkey_decode_with_crc(slice text, uint8_t *out, size_t cap)
 {
     size_t n = codec_base32_decode(text, out, cap);
     if (n < 4 || crc16(out, n - 2) != (uint16_t)(out[n - 1] << 8 | out[n - 2]))
@@ -35,13 +35,13 @@ static bool is_public_kind(uint8_t prefix)
 bool codec_nkey_is(slice text, enum codec_nkey_kind kind)
 {
     uint8_t raw[LONGEST];
-    return codec_nkey_decode_checked(text, raw, sizeof raw) > 0 && (raw[0] & 0xf8) == kind;
+    return codec_nkey_decode_with_crc(text, raw, sizeof raw) > 0 && (raw[0] & 0xf8) == kind;
 }
 
 bool codec_nkey_decode_public(slice text, enum codec_nkey_kind *kind, uint8_t key[CODEC_NKEY_KEY])
 {
     uint8_t raw[LONGEST];
-    if (codec_nkey_decode_checked(text, raw, sizeof raw) != 1 + CODEC_NKEY_KEY || !is_public_kind(raw[0]))
+    if (codec_nkey_decode_with_crc(text, raw, sizeof raw) != 1 + CODEC_NKEY_KEY || !is_public_kind(raw[0]))
         return false;
     *kind = (enum codec_nkey_kind)raw[0];
     memcpy(key, raw + 1, CODEC_NKEY_KEY);
@@ -51,7 +51,7 @@ bool codec_nkey_decode_public(slice text, enum codec_nkey_kind *kind, uint8_t ke
 bool codec_nkey_decode_seed(slice text, enum codec_nkey_kind *kind, uint8_t secret[CODEC_NKEY_KEY])
 {
     uint8_t raw[LONGEST];
-    if (codec_nkey_decode_checked(text, raw, sizeof raw) != 2 + CODEC_NKEY_KEY || (raw[0] & 0xf8) != SEED)
+    if (codec_nkey_decode_with_crc(text, raw, sizeof raw) != 2 + CODEC_NKEY_KEY || (raw[0] & 0xf8) != SEED)
         return false;
     uint8_t prefix = (uint8_t)((raw[0] & 7) << 5 | raw[1] >> 3);
     if (!is_public_kind(prefix))
@@ -61,7 +61,7 @@ bool codec_nkey_decode_seed(slice text, enum codec_nkey_kind *kind, uint8_t secr
     return true;
 }
 
-size_t codec_nkey_encode_checked(uint8_t *raw, size_t n, char *text)
+size_t codec_nkey_encode_with_crc(uint8_t *raw, size_t n, char *text)
 {
     uint16_t crc = crc16(raw, n);
     raw[n++] = (uint8_t)crc;
@@ -78,7 +78,7 @@ void codec_nkey_encode_public(enum codec_nkey_kind kind, const uint8_t key[CODEC
 {
     uint8_t raw[1 + CODEC_NKEY_KEY + 2] = {(uint8_t)kind};
     memcpy(raw + 1, key, CODEC_NKEY_KEY);
-    codec_nkey_encode_checked(raw, 1 + CODEC_NKEY_KEY, text);
+    codec_nkey_encode_with_crc(raw, 1 + CODEC_NKEY_KEY, text);
 }
 
 void codec_nkey_encode_seed(enum codec_nkey_kind kind, const uint8_t secret[CODEC_NKEY_KEY],
@@ -86,5 +86,5 @@ void codec_nkey_encode_seed(enum codec_nkey_kind kind, const uint8_t secret[CODE
 {
     uint8_t raw[2 + CODEC_NKEY_KEY + 2] = {(uint8_t)(SEED | kind >> 5), (uint8_t)((kind & 31) << 3)};
     memcpy(raw + 2, secret, CODEC_NKEY_KEY);
-    codec_nkey_encode_checked(raw, 2 + CODEC_NKEY_KEY, text);
+    codec_nkey_encode_with_crc(raw, 2 + CODEC_NKEY_KEY, text);
 }

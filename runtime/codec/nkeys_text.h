@@ -1,4 +1,4 @@
-/* codec/nkeys_text.h: between nkeys.c, its grammar (grammar/nkeys.re) and identity/nkey_text.c. */
+/* nkeys_text.h: declarations shared by nkeys.c, grammar/nkeys.re and identity/nkey_text.c. */
 #ifndef CODEC_NKEYS_TEXT_H
 #define CODEC_NKEYS_TEXT_H
 
@@ -8,9 +8,9 @@
  * base32 (CR and LF are skipped) or when they are more than cap. */
 size_t codec_base32_decode(slice text, uint8_t *out, size_t cap);
 
-/* Decodes base32 into at most `cap` bytes. Returns the length before the checksum, or 0 if that is wrong. */
-size_t codec_nkey_decode_checked(slice text, uint8_t *out, size_t cap);
-/* Puts the checksum after the n bytes of `raw`, writes all to `text` in base32, and returns its length. */
-size_t codec_nkey_encode_checked(uint8_t *raw, size_t n, char *text);
+/* Decodes base32 into at most `cap` bytes. Returns the length without the CRC, or 0 for invalid input. */
+size_t codec_nkey_decode_with_crc(slice text, uint8_t *out, size_t cap);
+/* Appends the checksum to the n bytes of `raw`, and writes both to `text` in base32. Returns the length. */
+size_t codec_nkey_encode_with_crc(uint8_t *raw, size_t n, char *text);
 
 #endif

@@ -12,7 +12,7 @@ enum {
     LOGGED_MAX = 200 /* bytes of a subject */
 };
 
-slice api_guard_request_suffix(slice subject)
+slice api_guard_strip_js_api_prefix(slice subject)
 {
     const slice api = SLICE_LIT(".API."), whole = reply_prefix_strip(subject), rest = slice_from(whole, 3);
     /* The third token of an ack or of flow control is a stream or a domain, which may be named API. */
@@ -23,7 +23,7 @@ slice api_guard_request_suffix(slice subject)
     const slice after = slice_from(rest, dot != NULL ? (size_t)(dot - rest.ptr) : rest.len);
     if (slice_starts(after, api) && !slice_starts(after, SLICE_LIT(".API.$KV.")) &&
         !slice_starts(after, SLICE_LIT(".API.$OBJ.")))
-        return slice_from(after, api.len - 1); /* In "$JS.API.API.", the first API is a domain. */
+        return slice_from(after, api.len - 1); /* The form $JS.<domain>.API, even for a domain named API. */
     return slice_starts(rest, api) ? after : SLICE_EMPTY;
 }
 
@@ -43,7 +43,7 @@ struct arrival {
     struct search *search;
 };
 
-static bool is_goal_unreachable_from_subject(struct arrival *, const struct share *, slice subject);
+static bool finds_no_match_from_subject(struct arrival *, const struct share *, slice subject);
 
 static bool has_passed_export(const struct import_step *s, const struct service_import *im)
 {
@@ -52,8 +52,9 @@ static bool has_passed_export(const struct import_step *s, const struct service_
     return s != NULL;
 }
 
-/* DELIVERY_DEPTH_MAX bounds the recursion. */
-static bool is_goal_unreachable_via_import(const struct arrival *at, const struct sub *sub, slice subject)
+/* Follows the subject through `sub` if that is a service import. Returns false if it leads to a subject that
+ * search.is_goal accepts, or the search cannot be completed. DELIVERY_DEPTH_MAX bounds the recursion. */
+static bool finds_no_match_via_import(const struct arrival *at, const struct sub *sub, slice subject)
 {
     struct delivery *d = at->delivery;
     const struct service_import *im = (const struct service_import *)sub->target;
@@ -63,11 +64,11 @@ static bool is_goal_unreachable_via_import(const struct arrival *at, const struc
     const struct import_step step = {im, im->export, at->steps};
     const slice there = import_exporter_subject(im, subject, &d->levels[d->depth].subject);
     return there.len > 0 &&
-           is_goal_unreachable_from_subject(&(struct arrival){d, im->exporter->account, &step, at->search},
-                                            im->exporter, there);
+           finds_no_match_from_subject(&(struct arrival){d, im->exporter->account, &step, at->search},
+                                       im->exporter, there);
 }
 
-static bool is_goal_unreachable_once_mapped(void *arrival, slice subject)
+static bool finds_no_match_after_mapping(void *arrival, slice subject)
 {
     const struct arrival *at = arrival;
     struct delivery *d = at->delivery;
@@ -81,17 +82,17 @@ static bool is_goal_unreachable_once_mapped(void *arrival, slice subject)
     d->depth++;
     const struct sublist_result *r = delivery_match(d, at->account, subject);
     for (uint32_t i = 0; stays && i < r->plain_count; i++)
-        stays = is_goal_unreachable_via_import(at, r->plain[i], subject);
+        stays = finds_no_match_via_import(at, r->plain[i], subject);
     d->depth--;
     return stays;
 }
 
-static bool is_goal_unreachable_from_subject(struct arrival *at, const struct share *share, slice subject)
+static bool finds_no_match_from_subject(struct arrival *at, const struct share *share, slice subject)
 {
     bool is_mapped = share != NULL && share->mappings != NULL &&
                      account_mappings_kind(share->mappings, subject) != MAPPING_KEEPS;
-    return is_mapped ? account_mappings_all(share->mappings, subject, is_goal_unreachable_once_mapped, at)
-                     : is_goal_unreachable_once_mapped(at, subject);
+    return is_mapped ? account_mappings_all(share->mappings, subject, finds_no_match_after_mapping, at)
+                     : finds_no_match_after_mapping(at, subject);
 }
 
 /* Returns true if the first byte shows that neither the API, a mapping nor an import takes the subject. */
@@ -108,7 +109,7 @@ bool api_guard_first_byte_rules_out_api(const struct account *a, uint8_t initial
     return initial != '_' && is_plainly_local(account_share(a), slice_make(&initial, 1));
 }
 
-static bool is_api_call(void *, struct account *, slice subject)
+static bool is_jetstream_api_subject(void *, struct account *, slice subject)
 {
     return api_guard_is_call(subject);
 }
@@ -117,20 +118,19 @@ bool api_guard_follow(struct delivery *d, struct account *a, slice subject)
 {
     if (is_plainly_local(account_share(a), subject))
         return false;
-    struct search search = {.budget = STEPS_MAX, .is_goal = is_api_call};
+    struct search search = {.budget = STEPS_MAX, .is_goal = is_jetstream_api_subject};
     subject = reply_prefix_strip(subject);
     /* The subject itself is checked too, because the server's own replies are not mapped. So a mapping away
      * from the API does not make it safe. */
     return api_guard_is_call(subject) ||
-           !is_goal_unreachable_from_subject(&(struct arrival){d, a, NULL, &search}, account_share(a),
-                                             subject);
+           !finds_no_match_from_subject(&(struct arrival){d, a, NULL, &search}, account_share(a), subject);
 }
 
-bool api_guard_can_reach_goal_subject(struct delivery *d, struct account *a, slice subject,
-                                      bool (*is_goal)(void *ctx, struct account *, slice subject), void *ctx)
+bool api_guard_import_path_has_match(struct delivery *d, struct account *a, slice subject,
+                                     bool (*is_goal)(void *ctx, struct account *, slice subject), void *ctx)
 {
     struct search search = {STEPS_MAX, is_goal, ctx};
-    return !is_goal_unreachable_once_mapped(&(struct arrival){d, a, NULL, &search}, subject);
+    return !finds_no_match_after_mapping(&(struct arrival){d, a, NULL, &search}, subject);
 }
 
 /* ---- messages that are not requests ---- */

@@ -15,13 +15,13 @@
 
 #include "delivery/delivery.h"
 
-/* [any] Returns the end of a subject that is a call of the API in any domain, such as ".STREAM.CREATE.S", and
- * otherwise an empty slice. It ignores gateway prefixes. Acks, flow control, and the KV and object subjects
- * of another domain do not count as calls. */
-slice api_guard_request_suffix(slice subject);
+/* [any] If the subject is a JetStream API request in any domain, returns its part after "API", such as
+ * ".STREAM.CREATE.S". Otherwise returns an empty slice. A gateway reply prefix is ignored. Acks, flow
+ * control, and the KV and object subjects of another domain are not API requests. */
+slice api_guard_strip_js_api_prefix(slice subject);
 static inline bool api_guard_is_call(slice subject)
 {
-    return api_guard_request_suffix(subject).len > 0;
+    return api_guard_strip_js_api_prefix(subject).len > 0;
 }
 
 /* Returns whether the subject is an inbox of a client or a server. Such subjects are not mapped or
@@ -41,11 +41,11 @@ static inline bool api_guard_reaches_api(struct delivery *d, struct account *a, 
     return subject.len > 0 && !api_guard_is_inbox(subject) && api_guard_follow(d, a, subject);
 }
 
-/* [online] Returns whether `is_goal` holds for a mapped subject, or for one that it becomes through service
- * imports and the exporters' mappings. Returns true if the search is too long. `is_goal` must not match or
- * publish. The match of the current message stays valid. */
-bool api_guard_can_reach_goal_subject(struct delivery *, struct account *, slice subject,
-                                      bool (*is_goal)(void *ctx, struct account *, slice subject), void *ctx);
+/* [online] Follows an already mapped subject through service imports and the exporters' mappings. Returns
+ * true if `is_goal` accepts any subject on that path, or if the search is too long. `is_goal` must not call
+ * delivery_match or publish. The sublist result of the current message stays valid. */
+bool api_guard_import_path_has_match(struct delivery *, struct account *, slice subject,
+                                     bool (*is_goal)(void *ctx, struct account *, slice subject), void *ctx);
 
 /* Returns whether the message is something other than a request: a reply, a delivery or a republished
  * message. */

@@ -91,7 +91,8 @@ const struct sublist_result *delivery_match(struct delivery *d, struct account *
     return match(d, a, subject);
 }
 
-const struct sublist_result *delivery_match_nested(struct delivery *d, struct account *a, slice subject)
+const struct sublist_result *delivery_match_while_delivering(struct delivery *d, struct account *a,
+                                                             slice subject)
 {
     static const struct sublist_result none;
     if (d->depth + 1 >= DELIVERY_DEPTH_MAX)
@@ -201,12 +202,12 @@ static bool peer_accepts(struct delivery *d, const struct sub *s, const struct m
     return ops->accepts == NULL || ops->accepts(d, peer_of(s), m->subject, sub_queue(s));
 }
 
-/* Returns whether a consumer's message should rather go to another member of the queue group. If so, *kept
- * remembers this member in case there is no other. */
-static inline bool should_skip_member(struct delivery *d, const struct origin *from, struct sub *s,
-                                      const struct message *m, struct sub **kept)
+/* Returns whether a deny list would withhold a consumer's delivery from this queue member, so that another
+ * member should get it. If so, *kept is set to this member as a fallback. */
+static inline bool would_queue_member_deny_message(struct delivery *d, const struct origin *from,
+                                                   struct sub *s, const struct message *m, struct sub **kept)
 {
-    if (m->shown.len == 0 || !receivers_would_withhold(d, from, s, m))
+    if (m->shown.len == 0 || !receivers_member_would_deny(d, from, s, m))
         return false;
     *kept = s;
     return true;
@@ -223,8 +224,8 @@ static uint32_t choose_remote(struct delivery *d, const struct sub *s)
     return 0;
 }
 
-/* A peer has as many adjacent slots as its weight, but is checked only once. */
-static uint32_t count_slots_of_member(const struct sublist_group *g, uint32_t at)
+/* Returns how many adjacent slots the member at `at` fills. A peer has one slot per unit of its weight. */
+static uint32_t count_repeats_of_queue_member(const struct sublist_group *g, uint32_t at)
 {
     const struct sub *s = g->members[at];
     uint32_t last = at;
@@ -246,13 +247,13 @@ static uint32_t random_local_member(struct delivery *d, const struct sublist_gro
         if (!is_remote(g->members[any]))
             return any;
     }
-    for (uint32_t i = 0; i < g->count; i += count_slots_of_member(g, i))
+    for (uint32_t i = 0; i < g->count; i += count_repeats_of_queue_member(g, i))
         here += !is_remote(g->members[i]);
     if (here == 0)
         return sublist_queue_start(g->count, delivery_random(d));
     uint32_t skip = sublist_queue_start(here, delivery_random(d));
     while (is_remote(g->members[at]) || skip-- > 0)
-        at += count_slots_of_member(g, at);
+        at += count_repeats_of_queue_member(g, at);
     return at;
 }
 
@@ -266,7 +267,7 @@ static struct sub *choose_requeue_route(struct delivery *d, const struct origin 
     uint32_t at = sublist_queue_start(g->count, delivery_random(d));
     for (uint32_t tried = 0, n; tried < g->count; tried += n, at = sublist_queue_next(at + n - 1, g->count)) {
         struct sub *s = g->members[at];
-        n = count_slots_of_member(g, at);
+        n = count_repeats_of_queue_member(g, at);
         if (delivery_kind(s) != DELIVERY_ROUTE || is_gateway(s) || is_from_origin_cluster(from, s) ||
             !peers_may_requeue(from, peer_of(s), members_here) || !peer_accepts(d, s, m))
             continue;
@@ -288,13 +289,13 @@ static uint32_t group_from_route(struct delivery *d, struct origin *from, const 
     uint32_t at = random_local_member(d, g);
     for (uint32_t tried = 0, n; tried < g->count; tried += n, at = sublist_queue_next(at + n - 1, g->count)) {
         struct sub *s = g->members[at];
-        n = count_slots_of_member(g, at);
+        n = count_repeats_of_queue_member(g, at);
         if (delivery_kind(s) == DELIVERY_ROUTE)
             continue;
         if (!is_remote(s) && deliver_local(d, from, s, m) == DELIVERY_YES)
             return 1;
         if (is_remote(s) && leaf == NULL && peers_may_forward(from, peer_of(s), m->subject) &&
-            peer_accepts(d, s, m) && !should_skip_member(d, from, s, m, &denied))
+            peer_accepts(d, s, m) && !would_queue_member_deny_message(d, from, s, m, &denied))
             leaf = s;
         members_here = members_here || !sub_closed(s);
     }
@@ -310,8 +311,8 @@ static struct sub *nearer_gateway(struct sub *a, struct sub *b)
                : a;
 }
 
-/* A direct get prefers a replica on the client's server, which saves two hops and confirms a whole burst of
- * gets with one ReadIndex. */
+/* Returns the index of the member to try first, which is usually random. A direct get prefers a replica on
+ * the client's own server: that saves two hops, and a burst of gets shares one ReadIndex. */
 static uint32_t choose_first_queue_member(struct delivery *d, const struct origin *from,
                                           const struct sublist_group *g)
 {
@@ -338,14 +339,14 @@ static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const 
     uint32_t at = choose_first_queue_member(d, from, g);
     for (uint32_t tried = 0, n; tried < g->count; tried += n, at = sublist_queue_next(at + n - 1, g->count)) {
         struct sub *s = g->members[at];
-        n = count_slots_of_member(g, at);
+        n = count_repeats_of_queue_member(g, at);
         if (!is_remote(s)) {
             if (deliver_local(d, from, s, m) == DELIVERY_YES)
                 return 1;
             continue;
         }
         if (!peers_may_forward(from, peer_of(s), m->subject) || is_from_origin_cluster(from, s) ||
-            !peer_accepts(d, s, m) || should_skip_member(d, from, s, m, &denied))
+            !peer_accepts(d, s, m) || would_queue_member_deny_message(d, from, s, m, &denied))
             continue;
         if (is_gateway(s))
             gateway = nearer_gateway(gateway, s);
@@ -379,9 +380,10 @@ static uint32_t deliver_plain(struct delivery *d, struct origin *from, const str
 }
 
 /* Offers a resent MQTT message (mqtt/delivery/capture_request.h) only to local streams, and to servers that
- * may have a stream for it. Streams are the services that support tracing. */
-static __attribute__((noinline)) uint32_t deliver_repeat(struct delivery *d, struct origin *from,
-                                                         const struct sublist_result *r, struct message *m)
+ * may have a stream for it. Among the local services, only streams set the `traces` flag. */
+static __attribute__((noinline)) uint32_t deliver_mqtt_resend(struct delivery *d, struct origin *from,
+                                                              const struct sublist_result *r,
+                                                              struct message *m)
 {
     uint32_t n = 0;
     for (uint32_t i = 0; i < r->plain_count; i++) {
@@ -398,11 +400,12 @@ static inline bool asks_for_numbers(const struct sublist_group *g)
     return slice_eq(g->queue, SLICE_LIT(PEERS_NUMBERED));
 }
 
-/* Numbers a message that enters the cluster here, if a stream's leader handover needs that (peers.h). A leaf
- * cluster can need numbers at any time for the subjects that it maps or imports, because all its servers get
- * such a message. Those servers request numbers by joining a reserved queue group (leaf_choice.c). */
-static __attribute__((noinline)) void number_if_asked(struct delivery *d, const struct origin *from,
-                                                      struct message *m)
+/* Numbers a message that enters the cluster here, so that servers can recognize duplicates (peers.h). Servers
+ * ask for that by subscribing in a reserved queue group. A stream's leader does so during a handover. The
+ * servers of a leaf cluster do so for the subjects that they map or import, because each of them gets a copy
+ * (leaf_choice.c). */
+static __attribute__((noinline)) void number_message_if_needed(struct delivery *d, const struct origin *from,
+                                                               struct message *m)
 {
     const struct sublist_result *r = &d->levels[d->depth].result;
     for (uint32_t i = 0; from->from != FROM_ROUTE && from->from != FROM_SPOKE && i < r->group_count; i++) {
@@ -485,10 +488,10 @@ static __attribute__((noinline)) uint32_t deliver_all(struct delivery *d, struct
     d->passed = &passed; /* cppcheck-suppress autoVariables; until the end of this call */
     d->offers += delivery_cost(&l->result);
     if (l->result.group_count > 0)
-        number_if_asked(d, from, m);
+        number_message_if_needed(d, from, m);
     const bool is_repeat = from->capture != NULL && from->capture->is_repeat;
     uint32_t n = from->requeued ? 0
-                 : is_repeat    ? deliver_repeat(d, from, &l->result, m)
+                 : is_repeat    ? deliver_mqtt_resend(d, from, &l->result, m)
                                 : deliver_plain(d, from, &l->result, m);
     if (l->result.group_count > 0 && !is_repeat)
         n += deliver_groups(d, from, m);

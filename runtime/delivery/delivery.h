@@ -60,8 +60,8 @@ static inline enum delivery_kind delivery_kind(const struct sub *s)
     return (enum delivery_kind)(s->flags >> DELIVERY_KIND_SHIFT & 7);
 }
 
-/* The leaf connection may be this server's, or that of another server in its cluster. */
-static inline bool delivery_is_beyond_leaf(const struct sub *s)
+/* Returns whether the subscriber is on a leaf node of this server, or of another server in its cluster. */
+static inline bool delivery_is_sub_on_leaf_node(const struct sub *s)
 {
     return delivery_kind(s) == DELIVERY_LEAF ||
            (delivery_kind(s) == DELIVERY_ROUTE && (s->flags & DELIVERY_SUB_LEAF_ORIGIN) != 0);
@@ -156,7 +156,7 @@ struct delivery_peer {
     const char *id;       /* the server id, for routes and gateways, which may have no name */
     atomic_bool requeues; /* a route whose server understands requeued messages (peers.h) */
     bool spoke;           /* a leaf connection on which we are the spoke */
-    bool checks_referred; /* a leaf connection whose server can check a request's targets (targets.h) */
+    bool checks_referred; /* a leaf connection whose peer accepts referrals (targets.h) */
     bool isolated;        /* a leaf connection that gets no interest or message from other leaf connections */
     slice cluster;        /* of the leaf node; may be empty */
     /* If not NULL, this struct is a proxy for that leaf connection in the account of a stream's exporter
@@ -165,9 +165,10 @@ struct delivery_peer {
     /* Gateways. */
     bool answers; /* this peer takes only mapped replies (mapped_reply.h) and finds their cluster itself */
     _Atomic int64_t distance; /* ns; the nearest cluster serves a queue group */
-    /* The state of the surveys of this peer's deny lists (receivers.h). */
-    atomic_bool has_denials; /* The peer has said that a subscriber has a deny list. */
-    atomic_uint forgets;     /* How often the peer has invalidated its replies (FORGET). */
+    /* The next fields serve the surveys that ask this peer about its subscribers' deny lists (receivers.h).
+     */
+    atomic_bool has_denials; /* The peer has reported a subscriber with a deny list. */
+    atomic_uint forgets;     /* the FORGET notes received, each of which voids earlier replies */
     bool has_joined, was_answered;
     struct delivery_peer *next_joined, **joined_at;
 };
@@ -175,7 +176,7 @@ struct delivery_peer {
 /* Returns whether the subscriber lies beyond a leaf connection to the same cluster as `leaf`. */
 static inline bool delivery_is_sub_in_leaf_cluster(const struct sub *s, const struct delivery_peer *leaf)
 {
-    if (!delivery_is_beyond_leaf(s))
+    if (!delivery_is_sub_on_leaf_node(s))
         return false;
     const struct delivery_peer *peer = (const struct delivery_peer *)s->target;
     const slice sid = sub_sid(s);
@@ -217,15 +218,14 @@ struct delivery_ops {
     /* [any loop] Local kinds: offers the message to `sub`. May set m->body. */
     enum delivery_verdict (*take)(struct delivery *d, struct origin *from, struct sub *sub,
                                   struct message *m);
-    /* [any loop] Optional: offers a train to `sub`, and returns how many of its first messages were
-     * taken. */
+    /* [any loop] Optional: offers a train to `sub`, and returns how many messages it took from the front. */
     size_t (*take_train)(struct delivery *d, struct origin *from, struct sub *sub,
                          struct message_train train);
     /* [any loop] Remote kinds: queues one frame. Returns false if the connection did not accept it. */
     bool (*send)(struct delivery *d, struct origin *from, struct account *a, const struct delivery_frame *to,
                  struct message *m);
-    /* [any loop] Remote kinds, optional: queues the first messages of a client's train for plain interest,
-     * and returns their number. After 0, the first message is given to `send`. */
+    /* [any loop] Remote kinds, optional: queues messages from the front of a train for non-queue interest,
+     * and returns their number. If that is 0, the caller passes the first message to `send`. */
     size_t (*send_train)(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
                          struct message_train train);
     /* [any loop] Remote kinds, optional: returns whether the connection's permissions let this message pass
@@ -233,8 +233,8 @@ struct delivery_ops {
     bool (*accepts)(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue);
     /* [any loop] Remote kinds: queues a note for the peer (peer_streams.h). */
     void (*note)(struct delivery *d, struct delivery_peer *to, slice text);
-    /* [any loop] Optional: adds the receivers behind `sub` to a survey (receivers.h). Without it, a local
-     * subscription takes every message, and the peer of a remote one is asked. */
+    /* [any loop] Optional: reports to a survey (receivers.h) who would get a message sent to `sub`. If it is
+     * NULL, a local subscription is assumed to deny nothing, and a remote one's peer is queried. */
     void (*survey)(struct delivery *d, const struct origin *from, struct account *a, const struct sub *sub,
                    slice subject, struct survey *);
     /* [any loop] Gateways: like `survey`, for a `_GR_.` reply that has come by a route or gateway. */
@@ -243,7 +243,7 @@ struct delivery_ops {
     /* [the peer's loop] Leaf connections: returns whether the peer that has sent the current message also
      * sends a copy of it in the exporter's account, on this subject. */
     bool (*has_imported)(const struct origin *from, const struct account *exporter, slice subject);
-    /* [any loop] Leaf connections: returns whether one JetStream extends across the connection. */
+    /* [any loop] Leaf connections: returns whether the servers at both ends belong to one JetStream. */
     bool (*shares_jetstream)(struct delivery *d, const struct delivery_peer *to);
 };
 
@@ -268,7 +268,7 @@ struct delivery_publisher {
     bool (*allows)(void *ctx, slice subject);
     void *ctx;
     bool ignores_targets; /* hardening.check_targets is false */
-    bool hides_stored;    /* The publisher's subscribe deny list covers stored messages. */
+    bool hides_stored;    /* The publisher has a subscribe deny list, which its gets and pulls must obey. */
 };
 
 /* DELIVERY_CAPTURE_UNKNOWN: this server does not know all streams of its cluster. */
@@ -291,9 +291,9 @@ struct delivery_host {
     _Atomic int64_t gateways_open_by;
     struct reply_notes *reply_map, *measured; /* mapped_reply.h, latency_remote.h */
     _Atomic uint64_t reply_map_count, measured_count;
-    struct reply_notes *peer_verdicts; /* see peer_streams.h */
+    struct reply_notes *peer_verdicts; /* the peers' cached replies about streams (peer_streams.h) */
     _Atomic uint64_t peer_verdict_count;
-    struct receivers *receivers; /* see receivers.h */
+    struct receivers *receivers; /* The state of deny list surveys (receivers.h). */
     atomic_bool has_denials;     /* see receivers_may_have_deny_lists */
     atomic_uint link_kinds;      /* A bit for each delivery_kind of which this server has had a connection. */
     /* Replaces the operations of DELIVERY_CLIENT for traced messages (msg_trace.h). */
@@ -311,7 +311,7 @@ struct delivery_host {
      * permissions. jetstream/api/request_guard.h describes them. */
     bool (*judge_request)(struct targets_check *, const struct targets_call *, const struct message *);
     enum delivery_capture (*captures)(struct delivery_host *, slice account, slice pattern);
-    /* The catalog for the two hooks above, or NULL. In a cluster `catalog_is_current` is set first. */
+    /* The catalog that the two hooks above use, or NULL. In a cluster, set catalog_is_current first. */
     struct catalog *_Atomic catalog;
     const atomic_bool *catalog_is_current;
     _Atomic uint64_t catalog_changes; /* is incremented when a stream gets new subjects */
@@ -322,8 +322,7 @@ struct delivery_host {
     void *put_server_ctx;
     struct delivery *per_loop; /* by net_loop.slot */
     unsigned count;
-    /* For rehearsal.h: the number of messages that disabled checks would refuse, and hashes of the log lines.
-     */
+    /* For rehearsal.h: a count of the messages that disabled checks would refuse, and hashes of log lines. */
     _Atomic uint64_t rehearsed;
     _Atomic uint32_t findings[DELIVERY_FINDINGS];
 };
@@ -333,7 +332,7 @@ enum { PASSED_IMPORTS_MAX = 8 };
 struct passed_imports {
     const struct service_import *services[PASSED_IMPORTS_MAX];
     size_t service_count;
-    /* After a stream import, the exporter and its subject for the message. Otherwise the exporter is NULL. */
+    /* If a stream import was applied, its exporter and the message's subject there. Otherwise NULL. */
     const struct account *exporter;
     slice subject;
 };
@@ -359,7 +358,7 @@ struct delivery {
     /* The generation of the accounts table whose imports apply to the current message. */
     uint64_t generation;
     const struct import_step *steps;       /* the imports that the message has passed */
-    struct passed_imports *passed;         /* NULL while no peer can get the message */
+    struct passed_imports *passed;         /* for leaf frames; NULL if the message stays on this server */
     struct codec_out local_subject;        /* The subject of a message after a stream import. */
     struct codec_out mapped_reply;         /* the mapped reply of a response to another cluster */
     const struct delivery_ops *const *ops; /* by kind: those of the host, or of `trace` */
@@ -375,7 +374,7 @@ struct delivery {
     const struct targets_referral *referral;
 };
 
-/* The host must be zeroed. The caller must call delivery_host_free after the loops have ended. */
+/* *h must be zeroed. Call delivery_host_free after the loops have ended. */
 void delivery_host_init(struct delivery_host *h, struct env *env, unsigned loops);
 void delivery_host_free(struct delivery_host *h);
 
@@ -434,12 +433,13 @@ static inline enum delivery_verdict delivery_take(struct delivery *d, struct ori
     return d->ops[delivery_kind(sub)]->take(d, from, sub, m);
 }
 
-/* [loop, online] Returns the account's subscriptions that match `subject`. It is valid until the next match
- * or publish at this depth. */
+/* [loop, online] Returns the account's subscriptions that match `subject`. The result is valid until the next
+ * match or publish at this nesting depth. */
 const struct sublist_result *delivery_match(struct delivery *d, struct account *a, slice subject);
-/* [loop, online] Like delivery_match, while the match of the current message is still in use. The result is
- * empty at DELIVERY_DEPTH_MAX. */
-const struct sublist_result *delivery_match_nested(struct delivery *d, struct account *a, slice subject);
+/* [loop, online] Like delivery_match, but keeps the sublist result of the current message valid. It returns
+ * an empty result at DELIVERY_DEPTH_MAX. */
+const struct sublist_result *delivery_match_while_delivering(struct delivery *d, struct account *a,
+                                                             slice subject);
 
 /* [loop] Returns whether a message may go to another server although no subscription of that server matches.
  */

@@ -12,14 +12,14 @@
 static bool is_stored_subject_denied(const struct permissions *p, slice stored, slice queue,
                                      struct codec_out *shown)
 {
-    if (stored.len > 0 && !permissions_deny_stored_subject(p, stored, queue))
+    if (stored.len > 0 && !permissions_is_stored_subject_denied(p, stored, queue))
         return false;
     codec_out_put(shown, slice_first(stored, shown->cap));
     return true;
 }
 
-static bool is_json_stored_subject_denied(const struct permissions *p, slice text, slice queue,
-                                          struct codec_out *shown)
+static bool is_subject_in_json_denied(const struct permissions *p, slice text, slice queue,
+                                      struct codec_out *shown)
 {
     struct codec_json json;
     struct codec_json_token token;
@@ -40,8 +40,8 @@ static bool has_header(slice hdr, const char *name)
     return codec_headers_get_unchecked(hdr, slice_str(name), &value);
 }
 
-/* The server's headers follow the stored ones, which may have the same names. Returns the block from the
- * line before the last Nats-Subject on, or an empty slice. */
+/* A direct get appends its headers to the stored ones, which may have the same names. Returns the rest of the
+ * block from the line end before the last Nats-Subject header, or an empty slice. */
 static slice headers_added_by_server(slice hdr)
 {
     slice last = SLICE_EMPTY;
@@ -53,20 +53,21 @@ static slice headers_added_by_server(slice hdr)
     return last;
 }
 
-enum get_reply get_reply_check(const struct permissions *p, const struct message *m, slice queue,
-                               struct codec_out *subject)
+enum get_reply get_reply_check_against_deny_list(const struct permissions *p, const struct message *m,
+                                                 slice queue, struct codec_out *subject)
 {
     slice stored;
-    if (m->shown.len > 0) /* A consumer's delivery has only its publisher's headers. */
+    if (m->shown.len > 0) /* This is a consumer's delivery, not the reply to a get. */
         return GET_REPLY_ALLOWED;
     if (slice_starts(m->data, SLICE_LIT(STORED)) &&
-        is_json_stored_subject_denied(p, slice_from(m->data, sizeof STORED - 1), queue, subject))
+        is_subject_in_json_denied(p, slice_from(m->data, sizeof STORED - 1), queue, subject))
         return GET_REPLY_DENIED_API;
     const slice hdr = headers_added_by_server(m->hdr);
     if (!codec_headers_get_unchecked(hdr, SLICE_LIT("Nats-Subject"), &stored) ||
         !has_header(hdr, "Nats-Sequence"))
         return GET_REPLY_ALLOWED;
-    /* A republished message has similar headers, but the stream's administrator has chosen its audience. */
+    /* A republished message has similar headers, plus Nats-Last-Sequence. It is allowed, because the stream's
+     * admin has chosen to publish it on this subject. */
     const bool is_in_batch = has_header(hdr, "Nats-Num-Pending");
     if ((!is_in_batch && has_header(hdr, "Nats-Last-Sequence")) ||
         !is_stored_subject_denied(p, stored, queue, subject))
@@ -74,7 +75,7 @@ enum get_reply get_reply_check(const struct permissions *p, const struct message
     return is_in_batch ? GET_REPLY_DENIED_IN_BATCH : GET_REPLY_DENIED_DIRECT;
 }
 
-struct message get_reply_refusal(enum get_reply kind, const struct message *m)
+struct message get_reply_make_denial_message(enum get_reply kind, const struct message *m)
 {
     if (kind == GET_REPLY_DENIED_DIRECT)
         return (struct message){.subject = m->subject, .hdr = SLICE_LIT("NATS/1.0 403 " WHY "\r\n\r\n")};

@@ -1,8 +1,8 @@
 /* get_reply.h: recognizes the reply to a get of a stored message, so that a deny list can withhold it.
  *
  * Only the server with the reader's connection knows its permissions, and the reply may come from any server,
- * also a Go server. So the stored subject is read from the reply itself. A direct get with `no_hdr` has none,
- * and jetstream/api/request_guard.h judges its request instead.
+ * also a Go server. So the stored subject is read from the reply itself. The reply to a direct get with
+ * `no_hdr` lacks it, so jetstream/api/request_guard.h checks that request instead.
  *
  * The functions keep no state, and any thread may call them. On allocation failure a reply counts as denied.
  *
@@ -22,13 +22,13 @@ enum get_reply {
     GET_REPLY_DENIED_API,      /* The reply to STREAM.MSG.GET is denied. */
 };
 
-/* Returns whether the subscribe deny list covers the stored message in `m`. If so, `subject` gets the
- * beginning of its subject, for the log. */
-enum get_reply get_reply_check(const struct permissions *, const struct message *m, slice queue,
-                               struct codec_out *subject);
+/* Checks whether `m` is the reply to a get, with a stored message that the subscribe deny list hides. If so,
+ * it writes the stored subject to `subject` for the log, possibly truncated. */
+enum get_reply get_reply_check_against_deny_list(const struct permissions *, const struct message *m,
+                                                 slice queue, struct codec_out *subject);
 
-/* Returns the error that takes the place of a denied reply outside a batch. It borrows the subject of `m`,
- * and the caller sets its sizes. */
-struct message get_reply_refusal(enum get_reply, const struct message *m);
+/* Returns the error message to send instead of a denied reply that is not part of a batch. It borrows the
+ * subject of `m`. The caller must call message_sizes on it. */
+struct message get_reply_make_denial_message(enum get_reply, const struct message *m);
 
 #endif

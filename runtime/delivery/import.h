@@ -36,7 +36,7 @@ struct imports {
     struct accounts_ref *accounts;
     struct import_set *now; /* the current table's subscriptions; owned by the control thread */
     slice server_name;
-    slice server_id; /* Differs for each start. The owner may set it before the loops start, and keeps it. */
+    slice server_id; /* Unique per run. The owner may set it before the loops start, and owns the bytes. */
     char server_hash[IMPORT_HASH_CHARS]; /* Appears in the reply subject of requests with latency tracking. */
     pthread_mutex_t answering;           /* held while an account's response subscription is created */
     _Atomic bool sweeping;               /* a loop runs the sweep timer */

@@ -222,8 +222,8 @@ enum delivery_verdict import_answer(struct delivery *d, struct origin *from, str
     return verdict;
 }
 
-void import_survey_response(struct delivery *d, const struct origin *from, struct account *owner,
-                            slice subject, struct survey *s)
+void import_survey_requestor(struct delivery *d, const struct origin *from, struct account *owner,
+                             slice subject, struct survey *s)
 {
     uint64_t id;
     struct answer *a = read_reply_subject(d, subject, &id) ? answers_peek(&owner->answers, id) : NULL;

@@ -48,9 +48,9 @@ static void describe_publisher(const struct delivery *d, const struct origin *fr
                                      .server = detailed ? d->host->imports->server_name : SLICE_EMPTY};
 }
 
-/* Returns whether the responder needs the requestor's own reply subject. That of a fast batch ends in $FI and
- * holds a position. That of a pull request lets a remote consumer see that the client has left. */
-static bool needs_original_reply(const struct service_import *im, const struct message *m)
+/* Returns whether the responder needs the requestor's original reply subject. A fast batch encodes its
+ * position there, and a remote consumer uses it to notice that a pulling client has left. */
+static bool must_pass_client_reply_subject(const struct service_import *im, const struct message *m)
 {
     static const char pull[] = ".CONSUMER.MSG.NEXT.";
     const slice ack = SLICE_LIT("$JS.ACK.");
@@ -75,7 +75,7 @@ static void build_request_info(const struct delivery *d, const struct origin *fr
     if (!known || is_leaf(from)) {
         describe_publisher(d, from, im, shared, info);
         info->reply = reply;
-        if (reply.len == 0 && needs_original_reply(im, m))
+        if (reply.len == 0 && must_pass_client_reply_subject(im, m))
             info->reply = m->reply;
     }
     info->checked = im->exporter->account->system ? import_checked(from, m) : SLICE_EMPTY;
@@ -91,9 +91,9 @@ static void build_request_info(const struct delivery *d, const struct origin *fr
     }
 }
 
-/* Returns whether the line has a header that permissions apply to, but follows a bare LF. The permission
- * checks have then taken it for a part of the previous value. The line is not the block's first. */
-static bool is_unchecked_header(slice block, slice line)
+/* Returns whether the line has a header that needs permission, but follows a bare LF, so that the permission
+ * checks have read it as part of the previous value. `line` must not be the block's first. */
+static bool is_target_header_after_bare_lf(slice block, slice line)
 {
     return header_line_follows_bare_lf(block, line) &&
            targets_are_in_headers(slice_make(line.ptr - 1, line.len + 1));
@@ -111,7 +111,8 @@ static void put_other_headers(struct codec_out *out, slice block)
     while (block.len > 0) {
         slice line = header_lines_next(&block);
         if (line.len == 0 || slice_starts(line, SLICE_LIT(CLIENT_INFO_HEADER ":")) ||
-            slice_starts(line, SLICE_LIT(TARGETS_RESPONSE_TOPIC ":")) || is_unchecked_header(whole, line))
+            slice_starts(line, SLICE_LIT(TARGETS_RESPONSE_TOPIC ":")) ||
+            is_target_header_after_bare_lf(whole, line))
             continue;
         codec_out_put(out, line);
         codec_out_put(out, SLICE_LIT("\r\n"));

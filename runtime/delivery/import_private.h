@@ -43,8 +43,8 @@ void import_describe_client(const struct delivery *d, const struct origin_client
                             struct client_info *out);
 
 /* import_answers.c */
-void import_survey_response(struct delivery *d, const struct origin *from, struct account *owner,
-                            slice subject, struct survey *s);
+void import_survey_requestor(struct delivery *d, const struct origin *from, struct account *owner,
+                             slice subject, struct survey *s);
 /* import_expect_response adds a pending response to the table of `owner`, for a requestor that waits on
  * `reply`. It writes the new reply subject to `text` and points `*subject` at it. It always takes ownership
  * of `latency`. It returns NULL if no response can be routed; otherwise the caller must call
@@ -82,9 +82,9 @@ void import_cancel_pull(struct delivery *d, struct account *owner, const struct 
 /* Removes and cancels the pull request that came through `im` with the reply subject `target`, if any. */
 void import_forward_cancel(struct delivery *d, const struct service_import *im, slice target);
 
-/* import_table.c: returns the account's response subscription, which lives as long as the account. It is
- * created for the first request, so peers learn of it before they receive that request. Returns NULL if a
- * subject is invalid. */
+/* import_table.c: returns the account's subscription for responses to imported requests, which lives as long
+ * as the account. It is created before the first request is sent, so that peers know of it in time. Returns
+ * NULL if a subject is invalid. */
 const struct sub *imports_answers_sub(struct imports *im, struct account *a, struct epoch_reader *r);
 /* Starts the timer that expires pending responses, unless it is running. */
 void imports_sweep_soon(struct imports *im, struct delivery *d);

@@ -24,8 +24,8 @@ static bool bypasses_api_import(const struct service_import *im, slice subject)
                                     slice_starts(subject, SLICE_LIT("$JS.API.CONSUMER.MSG.NEXT.")));
 }
 
-/* Returns whether the message has passed this import before it reached this server. The server at which it
- * enters a cluster applies the imports, and a leaf node's frame names those that the leaf node applied. */
+/* Returns whether another server has already applied this import to the message. In a cluster, the first
+ * server applies all imports. A leaf node's frame lists the imports that the leaf node has applied. */
 static bool import_was_applied(struct delivery *d, const struct origin *from, const struct service_import *im,
                                slice subject)
 {
@@ -73,8 +73,8 @@ uint32_t import_enter(struct delivery *d, struct origin *from, struct account *t
     return n;
 }
 
-static uint32_t cross_import_after_mapping(struct delivery *d, struct origin *from,
-                                           const struct crossing *way, slice unmapped, struct message *m)
+static uint32_t deliver_mapped_msg_via_import(struct delivery *d, struct origin *from,
+                                              const struct crossing *way, slice unmapped, struct message *m)
 {
     enum mqtt_copy copy = from->mqtt_copy;
     if (way->import != NULL && mqtt_topic_of_stored_subject(unmapped).len > 0 &&
@@ -96,11 +96,11 @@ uint32_t import_cross(struct delivery *d, struct origin *from, const struct cros
     if (m->subject.len == 0)
         return 0;
     if (!stamp_is_enabled_for_account(way->share))
-        return cross_import_after_mapping(d, from, way, unmapped, m);
+        return deliver_mapped_msg_via_import(d, from, way, unmapped, m);
     struct stamped room;
     struct message *stamped = stamp_on_import(way->share, m, way->from, way->before, &room);
-    const uint32_t n = stamped != NULL ? cross_import_after_mapping(d, from, way, unmapped, stamped) : 0;
-    stamp_release(&room);
+    const uint32_t n = stamped != NULL ? deliver_mapped_msg_via_import(d, from, way, unmapped, stamped) : 0;
+    stamp_free_message_copy(&room);
     return n;
 }
 
@@ -194,13 +194,13 @@ static enum delivery_verdict deliver_to_import(struct delivery *d, struct origin
     return DELIVERY_YES;
 }
 
-/* Adds the receivers beyond a service import to a survey (receivers.h). An imported request no longer shows
- * its stored subject, so deny lists apply only to deliveries on a response subject. */
+/* Adds the receivers beyond a service import to a survey (receivers.h). Only responses are followed. A
+ * request loses its stored subject in the import, so no deny list can withhold it. */
 static void survey_import(struct delivery *d, const struct origin *from, struct account *a,
                           const struct sub *sub, slice subject, struct survey *s)
 {
     if (sub->flags & IMPORT_SUB_ANSWERS)
-        import_survey_response(d, from, a, subject, s);
+        import_survey_requestor(d, from, a, subject, s);
     else if (!(sub->flags & IMPORT_SUB_MAPPED) && from->from != FROM_ROUTE && from->from != FROM_GATEWAY)
         s->takes = true;
 }

@@ -67,7 +67,8 @@ static bool is_sent_through_forwarding_queue(struct delivery *d, const struct ac
            mqtt_hooks.delivery.is_followed(d, im->exporter, importer);
 }
 
-/* The claim is unverified: the exporter can name any account in the dead letter's headers. */
+/* Only the headers identify a dead letter. The exporter can name any account in them, so the importer's
+ * streams get the letter marked as unverified. */
 static bool is_dead_letter(const struct message *m)
 {
     return m->hdr.len > 0 && targets_is_published_dead_letter(m);
@@ -91,15 +92,15 @@ static enum delivery_verdict take_traced(struct delivery *d, struct origin *from
     return verdict;
 }
 
-static enum delivery_verdict take_dead_letter(struct delivery *d, struct origin *from,
-                                              const struct shadow *shadow, struct message there)
+static enum delivery_verdict deliver_unverified_dead_letter(struct delivery *d, struct origin *from,
+                                                            const struct shadow *shadow, struct message there)
 {
     struct unchecked_letter room;
     const enum delivery_verdict verdict = !targets_mark_dead_letter_unverified(&there, &room) ? DELIVERY_NO
                                           : d->trace == NULL
                                               ? delivery_take(d, from, shadow->original, &there)
                                               : take_traced(d, from, shadow, &there);
-    if (codec_out_ok(&room.hdr)) /* The body then belongs to the copy with the changed headers. */
+    if (codec_out_ok(&room.hdr)) /* Other receivers cannot share this body, as its headers were changed. */
         body_drop(there.body);
     free(room.hdr.ptr);
     return verdict;
@@ -110,17 +111,16 @@ static const struct share *sharing_config_of_exporter(const struct stream_import
     return im->exporter == NULL ? NULL : account_share(im->exporter);
 }
 
-/* `there` is the importer's form of `m`, and `shadow` represents the importer's subscription. */
-static inline enum delivery_verdict offer_to_importer_subscription(struct delivery *d, struct origin *from,
-                                                                   const struct shadow *shadow,
-                                                                   const struct message *m,
-                                                                   struct message *there)
+/* `there` is `m` as the importing account sees it. `shadow` stands for the importer's subscription. */
+static inline enum delivery_verdict offer_to_importer(struct delivery *d, struct origin *from,
+                                                      const struct shadow *shadow, const struct message *m,
+                                                      struct message *there)
 {
     if (delivery_kind(shadow->original) == DELIVERY_SERVICE) { /* The subscriber is a JetStream stream. */
         if (is_sent_through_forwarding_queue(d, shadow->importer, shadow->import, m, there->subject))
             return DELIVERY_NO;
         if (is_dead_letter(there))
-            return take_dead_letter(d, from, shadow, *there);
+            return deliver_unverified_dead_letter(d, from, shadow, *there);
     }
     enum mqtt_copy copy = from->mqtt_copy;
     if (delivery_kind(shadow->original) == DELIVERY_MQTT)
@@ -132,8 +132,8 @@ static inline enum delivery_verdict offer_to_importer_subscription(struct delive
     return verdict;
 }
 
-/* A receiver may have created a shared body for the copy, which later receivers of `m` reuse. */
-static void reuse_shared_body_of_copy(struct message *m, const struct message *there)
+/* `there` is the importer's copy of `m`. If a receiver gave it a shared body, `m` now uses that body too. */
+static void reuse_importers_payload_buffer(struct message *m, const struct message *there)
 {
     m->body = there->body;
     m->hdr = there->hdr;
@@ -157,12 +157,12 @@ static enum delivery_verdict deliver_to_shadow(struct delivery *d, struct origin
         struct stamped room;
         struct message *stamped =
             stamp_on_import(share, &there, sharing_config_of_exporter(shadow->import), m->subject, &room);
-        verdict = stamped != NULL ? offer_to_importer_subscription(d, from, shadow, m, stamped) : DELIVERY_NO;
-        stamp_release(&room);
+        verdict = stamped != NULL ? offer_to_importer(d, from, shadow, m, stamped) : DELIVERY_NO;
+        stamp_free_message_copy(&room);
     } else {
-        verdict = offer_to_importer_subscription(d, from, shadow, m, &there);
+        verdict = offer_to_importer(d, from, shadow, m, &there);
     }
-    reuse_shared_body_of_copy(m, &there);
+    reuse_importers_payload_buffer(m, &there);
     return verdict;
 }
 
@@ -207,7 +207,7 @@ static bool send_dead_letter_to_leaf(struct delivery *d, struct origin *from, co
     struct unchecked_letter room;
     const bool is_marked = targets_mark_dead_letter_unverified(&there, &room);
     const bool sent = is_marked && send_to_leaf(d, from, to, m, &there);
-    if (is_marked) /* The body then belongs to the copy with the changed headers. */
+    if (is_marked) /* Other receivers cannot share this body, as its headers were changed. */
         body_drop(there.body);
     free(room.hdr.ptr);
     return sent;
@@ -232,8 +232,8 @@ static bool forward_to_leaf(struct delivery *d, struct origin *from, struct acco
         passed != NULL && (is_dead_letter(passed) ? send_dead_letter_to_leaf(d, from, to, m, *passed)
                                                   : send_to_leaf(d, from, to, m, passed));
     if (stamp_is_enabled_for_account(share))
-        stamp_release(&room);
-    reuse_shared_body_of_copy(m, &there);
+        stamp_free_message_copy(&room);
+    reuse_importers_payload_buffer(m, &there);
     return sent;
 }
 
@@ -357,7 +357,7 @@ static bool put_overlap(slice a, slice b, struct codec_out *out)
     }
 }
 
-int import_stream_exporter_subject(const struct stream_import *im, slice asked, struct codec_out *out)
+int import_stream_map_to_exporter(const struct stream_import *im, slice asked, struct codec_out *out)
 {
     SCOPED_OUT overlap = {.grow = array_grow_out};
     bool some = put_overlap(asked, im->local, &overlap), had_memory = !some || codec_out_ok(&overlap);
@@ -439,7 +439,7 @@ static bool ensure_shadow(struct shadows *t, struct account *a, struct stream_im
                           struct epoch_reader *r)
 {
     SCOPED_OUT subject = {.grow = array_grow_out};
-    int needed = keep_shadow(t, im, s) ? 0 : import_stream_exporter_subject(im, sub_subject(s), &subject);
+    int needed = keep_shadow(t, im, s) ? 0 : import_stream_map_to_exporter(im, sub_subject(s), &subject);
     return needed == 0 || (needed > 0 && add_shadow(t, a, im, s, codec_out_slice(&subject), r));
 }
 

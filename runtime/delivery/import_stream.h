@@ -42,8 +42,8 @@ bool shadows_clear(struct shadows *t, size_t budget, struct epoch_reader *r);
 extern const struct delivery_ops import_stream_ops;
 
 struct stream_import;
-/* Writes the exporter's subject for the part of the import that overlaps the importer's subject, `asked`.
- * Returns 1, or 0 if they do not overlap, or -ENOMEM. */
-int import_stream_exporter_subject(const struct stream_import *, slice asked, struct codec_out *);
+/* Intersects `asked`, a subject in the importing account, with the import, and writes the result as a subject
+ * of the exporting account. Returns 1, or 0 if they do not overlap, or -ENOMEM. */
+int import_stream_map_to_exporter(const struct stream_import *, slice asked, struct codec_out *);
 
 #endif

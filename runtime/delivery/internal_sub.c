@@ -75,9 +75,10 @@ static enum delivery_verdict enqueue_message(struct delivery *d, struct origin *
     return DELIVERY_YES;
 }
 
-/* Queues a train of messages. The queue must have no `wants` or `choose` callback. The messages of a train
- * are too small to be shared. */
-static size_t take_train(struct delivery *d, struct origin *from, struct sub *sub, struct message_train train)
+/* Queues a train of messages by copying them, as they are too small for shared bodies. The queue must have no
+ * `wants` or `choose` callback. */
+static size_t enqueue_message_train(struct delivery *d, struct origin *from, struct sub *sub,
+                                    struct message_train train)
 {
     struct internal_sub *box = (struct internal_sub *)sub->target;
     size_t taken = 0;
@@ -85,7 +86,7 @@ static size_t take_train(struct delivery *d, struct origin *from, struct sub *su
     if (declines(box, from, sub))
         return 0;
     for (; taken < train.count; taken++) {
-        const struct message m = message_of_train(train, taken);
+        const struct message m = message_train_at(train, taken);
         struct internal_msg *l =
             (taken == 0 ? mailbox_room : mailbox_more_room)(&box->mail, room_for(&m, NULL));
         if (l == NULL)
@@ -98,7 +99,7 @@ static size_t take_train(struct delivery *d, struct origin *from, struct sub *su
     return taken;
 }
 
-const struct delivery_ops internal_sub_ops = {.take = enqueue_message, .take_train = take_train};
+const struct delivery_ops internal_sub_ops = {.take = enqueue_message, .take_train = enqueue_message_train};
 
 /* ---- the owner ---- */
 

@@ -40,8 +40,8 @@ struct internal_sub {
     /* While the owner's loop is stalled (net/await.h), the queue leaves the messages of its queue groups to
      * the other members. The owner may change it at any time. */
     atomic_bool yields;
-    /* If set, this server's clients prefer this subscriber to the other members of INTERNAL_QUEUE, which give
-     * the same replies. The owner may change the flag at any time. */
+    /* If set, direct gets from this server's clients go to this subscriber rather than to other members of
+     * INTERNAL_QUEUE. Set it only if they would all reply alike. The owner may change it at any time. */
     atomic_bool serves_own_clients;
     struct internal_msg *held; /* the message that `read` deferred; it is offered first */
     struct shadows shadows;    /* The shadows of the subscriptions that follow imported streams. */

@@ -191,8 +191,8 @@ void message_frame(struct message *m, slice sid, bool hmsg, struct outbox *to, s
     }
 }
 
-void message_frame_train(struct message_train train, slice sid, bool headers, struct outbox *to,
-                         struct touched *t)
+void message_write_train_to_outbox(struct message_train train, slice sid, bool headers, struct outbox *to,
+                                   struct touched *t)
 {
     for (size_t i = 0; i < train.count && to->state == OUTBOX_OPEN; i++) {
         /* A local copy lets the compiler assume that writing the frame does not change the item. */
@@ -202,7 +202,7 @@ void message_frame_train(struct message_train train, slice sid, bool headers, st
         } else if (headers) {
             frame_small(&item, SLICE_EMPTY, sid, true, to, t);
         } else {
-            struct message m = message_of_train(train, i);
+            struct message m = message_train_at(train, i);
             frame_general(&m, sid, false, to, t);
         }
     }

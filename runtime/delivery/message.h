@@ -74,7 +74,7 @@ struct message_train {
     size_t count;
 };
 
-static inline struct message message_of_train(struct message_train train, size_t index)
+static inline struct message message_train_at(struct message_train train, size_t index)
 {
     const struct train_item *i = &train.items[index];
     return (struct message){.subject = i->subject,
@@ -86,7 +86,7 @@ static inline struct message message_of_train(struct message_train train, size_t
 }
 
 /* Returns the size of all payloads. */
-static inline size_t message_train_size(struct message_train train)
+static inline size_t message_train_total_bytes(struct message_train train)
 {
     size_t size = 0;
     for (size_t i = 0; i < train.count; i++)
@@ -95,6 +95,7 @@ static inline size_t message_train_size(struct message_train train)
 }
 
 /* Like message_frame, for each message of the train. `headers` says whether the client supports headers. */
-void message_frame_train(struct message_train, slice sid, bool headers, struct outbox *to, struct touched *t);
+void message_write_train_to_outbox(struct message_train, slice sid, bool headers, struct outbox *to,
+                                   struct touched *t);
 
 #endif

@@ -109,7 +109,7 @@ void msg_trace_egress(struct msg_trace *t, struct delivery *d, uint64_t cid, sli
 
 /* ---- receivers that a trace-only message skips ---- */
 
-/* The receiver is a part of the server, such as the JetStream API. */
+/* Runs in place of the delivery of a trace-only message to a server component, such as the JetStream API. */
 static enum delivery_verdict skip_delivery(struct delivery *d, struct origin *, struct sub *,
                                            struct message *)
 {
@@ -274,7 +274,7 @@ static void put_trace(const struct msg_trace *t, struct delivery *d, slice event
     codec_json_object_end(&w);
 }
 
-/* On allocation failure `text` stays empty or fails, so that no partial trace is sent. */
+/* On allocation failure `text` stays empty or has its error flag set, so no partial trace is sent. */
 void msg_trace_end_into_buffer(struct msg_trace *t, struct delivery *d, struct codec_out *text)
 {
     SCOPED_OUT events = {.grow = array_grow_out};

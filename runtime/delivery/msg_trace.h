@@ -37,7 +37,7 @@ struct msg_trace {
     const struct delivery_ops *ops[DELIVERY_KINDS];
     int64_t began;               /* Unix time in ns */
     struct codec_out fault;      /* The reason why the message was refused at ingress, or empty. */
-    struct codec_out rule;       /* The allow or deny entry that has decided on the message, or empty. */
+    struct codec_out rule;       /* The permission entry that allowed or denied the message, or empty. */
     struct codec_out events;     /* the JSON of the events after ingress, each preceded by a comma */
     unsigned hops;               /* servers that it was forwarded to; each publishes its own trace */
     slice dest;                  /* the trace destination in the message's current account */
@@ -53,17 +53,17 @@ void msg_trace_begin(struct msg_trace *t, struct delivery *d, const struct msg_t
  * the last one ends. On allocation failure nothing is published. */
 void msg_trace_end(struct msg_trace *t, struct delivery *d);
 
-/* Like msg_trace_end for an anonymous trace, but appends the trace to `text` instead of publishing it. */
+/* Like msg_trace_end for a trace with `is_anonymous`, but appends it to `text` instead of publishing it. */
 void msg_trace_end_into_buffer(struct msg_trace *t, struct delivery *d, struct codec_out *text);
 
-/* Records the rule by which the publisher's permissions have judged the message. `rule` is copied. */
+/* Records the permission rule that allowed or denied the publish. `rule` is copied. */
 void msg_trace_record_permission_rule(struct msg_trace *t, slice rule);
 /* Records that the message was refused at ingress. `why` is copied. */
 void msg_trace_refused(struct msg_trace *t, slice why);
 /* Records that the subject was mapped to `subject`. */
 void msg_trace_mapped(struct msg_trace *t, struct delivery *d, slice subject);
-/* Records that a service import carried the message, or its response, to `account`. `is_followed` says
- * that the trace goes on there. */
+/* Records that a service import forwarded the message, or its response, to `account`. With `is_followed`,
+ * tracing continues in that account. */
 void msg_trace_service(struct msg_trace *t, struct delivery *d, slice account, slice from, slice to,
                        bool is_followed);
 /* Records that a stream import carried the message to `account`. */
@@ -75,8 +75,8 @@ void msg_trace_egress(struct msg_trace *t, struct delivery *d, uint64_t cid, sli
 /* An event that another loop supplies later, such as the result of storing the message in a stream. The
  * trace is published after all its parts have ended. */
 struct msg_trace_part;
-/* Creates a part during the delivery. Returns NULL if the account is gone; the trace then lacks that
- * event. */
+/* Creates a part of the trace, while the message is being delivered. Returns NULL if the account is gone, and
+ * the trace then lacks the part's event. */
 struct msg_trace_part *msg_trace_part_new(struct msg_trace *t);
 /* Returns whether the message is trace-only and must have no other effect. */
 bool msg_trace_part_only(const struct msg_trace_part *p);

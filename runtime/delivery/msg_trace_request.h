@@ -9,8 +9,8 @@
 #define MSG_TRACE_DEST "Nats-Trace-Dest"
 #define MSG_TRACE_ONLY "Nats-Trace-Only"
 /* This header asks for a more detailed trace. The ingress event names the permission rule, and a refused
- * trace-only message causes no -ERR. A user who may not publish to the destination gets an anonymous trace. A
- * stream neither counts nor stores the trace's headers. */
+ * trace-only message causes no -ERR. A user who may not publish to the destination gets an anonymous trace,
+ * which shows only the kinds of receivers. A stream neither counts nor stores the trace's headers. */
 #define MSG_TRACE_EXPLAIN  "Midge-Trace-Explain"
 #define MSG_TRACE_HOP      "Nats-Trace-Hop"
 #define MSG_TRACE_HOP_MAX  256              /* bytes */

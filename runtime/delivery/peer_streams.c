@@ -13,9 +13,9 @@
 
 enum {
     QUESTION_MAX = 900
-}; /* the most bytes of a query, so that it fits into a note (link.h) with its verb */
+}; /* the maximum length of a query, so that it fits into a note (link.h) with its verb */
 
-/* The state of one query to one peer. The times are monotonic. */
+/* The state of one query to a peer about whether a stream there captures a subject. Times are monotonic. */
 struct question {
     enum peer_verdict verdict; /* PEER_PENDING until the first answer */
     bool is_open;
@@ -45,8 +45,8 @@ static void send_note(struct delivery *d, struct delivery_peer *to, const char *
     d->host->ops[to->kind]->note(d, to, slice_str(text));
 }
 
-/* This is a guess, because a gateway does not say whether it is midge, nor a route which release it is. */
-static bool peer_may_support_ask_note(const struct delivery_peer *p)
+/* Guesses if the peer answers queries: a gateway does not say if it is midge, nor a route its release. */
+static bool peer_seems_to_support_queries(const struct delivery_peer *p)
 {
     return p->behind == NULL &&
            (p->kind == DELIVERY_LEAF ? p->checks_referred
@@ -80,28 +80,28 @@ static enum peer_verdict query_peer(struct delivery *d, struct delivery_peer *pe
     return !is_silent ? PEER_PENDING : is_leaf ? PEER_STREAM : PEER_UNKNOWN;
 }
 
-static enum peer_verdict judge(struct delivery *d, struct account *a, const struct sub *s, bool up,
-                               bool can_wait)
+static enum peer_verdict query_peer_about_sub(struct delivery *d, struct account *a, const struct sub *s,
+                                              bool up, bool can_wait)
 {
     struct delivery_peer *peer = (struct delivery_peer *)s->target;
     const slice account = peer->kind == DELIVERY_LEAF ? SLICE_EMPTY : a->name;
     char text[QUESTION_MAX];
     const int len = snprintf(text, sizeof text, "%d %.*s%s%.*s", up, LOG_SLICE(sub_subject(s)),
                              account.len > 0 ? " " : "", LOG_SLICE(account));
-    return peer_may_support_ask_note(peer) && (size_t)len < sizeof text
+    return peer_seems_to_support_queries(peer) && (size_t)len < sizeof text
                ? query_peer(d, peer, slice_make(text, (size_t)len), can_wait)
                : PEER_UNKNOWN;
 }
 
-enum peer_verdict peer_streams_check(struct delivery *d, struct account *a, const struct sub *s,
-                                     bool can_wait)
+enum peer_verdict peer_streams_classify_sub(struct delivery *d, struct account *a, const struct sub *s,
+                                            bool can_wait)
 {
-    return judge(d, a, s, true, can_wait);
+    return query_peer_about_sub(d, a, s, true, can_wait);
 }
 
 /* ---- answers ---- */
 
-static bool can_forward_to_subscription(const struct delivery_peer *from, bool up, const struct sub *s)
+static bool may_forward_query_to(const struct delivery_peer *from, bool up, const struct sub *s)
 {
     const struct delivery_peer *to = (const struct delivery_peer *)s->target;
     if (to == from || (to->spoke && !up) ||
@@ -111,21 +111,21 @@ static bool can_forward_to_subscription(const struct delivery_peer *from, bool u
                                         : from->kind == DELIVERY_LEAF || to->kind != DELIVERY_GATEWAY;
 }
 
-static enum peer_verdict check_subscriber_for_stream(struct delivery *d, struct account *a,
-                                                     const struct sub *s, bool up)
+static enum peer_verdict classify_as_stream_or_client(struct delivery *d, struct account *a,
+                                                      const struct sub *s, bool up)
 {
     const enum delivery_kind kind = delivery_kind(s);
     if (kind < DELIVERY_ROUTE)
         return kind == DELIVERY_SERVICE || kind == DELIVERY_SERVICE_IMPORT ? PEER_STREAM : PEER_CLIENTS;
-    const enum peer_verdict verdict = judge(d, a, s, up, true);
-    /* The catalog lists the streams of the cluster's Go servers, so no reply from them is needed. */
-    return verdict == PEER_UNKNOWN && !delivery_is_beyond_leaf(s) &&
+    const enum peer_verdict verdict = query_peer_about_sub(d, a, s, up, true);
+    /* A Go server does not answer the query. If it is in this cluster, the catalog knows its streams. */
+    return verdict == PEER_UNKNOWN && !delivery_is_sub_on_leaf_node(s) &&
                    d->host->captures(d->host, a->name, sub_subject(s)) == DELIVERY_NOT_CAPTURED
                ? PEER_CLIENTS
                : verdict;
 }
 
-void peer_streams_on_ask_note(struct delivery *d, struct delivery_peer *from, struct account *a, slice words)
+void peer_streams_answer_query(struct delivery *d, struct delivery_peer *from, struct account *a, slice words)
 {
     char head[sizeof "TELL 0"] = "TELL 0";
     enum peer_verdict verdict = PEER_CLIENTS;
@@ -139,9 +139,9 @@ void peer_streams_on_ask_note(struct delivery *d, struct delivery_peer *from, st
     for (uint32_t i = 0; i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
         if (!slice_eq(sub_subject(s), subject) ||
-            (delivery_kind(s) >= DELIVERY_ROUTE && !can_forward_to_subscription(from, up, s)))
+            (delivery_kind(s) >= DELIVERY_ROUTE && !may_forward_query_to(from, up, s)))
             continue;
-        const enum peer_verdict one = check_subscriber_for_stream(d, a, s, up);
+        const enum peer_verdict one = classify_as_stream_or_client(d, a, s, up);
         verdict = one > verdict ? one : verdict;
     }
     head[sizeof head - 2] = (char)('0' + verdict);
@@ -149,7 +149,7 @@ void peer_streams_on_ask_note(struct delivery *d, struct delivery_peer *from, st
         send_note(d, from, head, words);
 }
 
-void peer_streams_on_tell_note(struct delivery *d, struct delivery_peer *from, slice words)
+void peer_streams_on_verdict_reply(struct delivery *d, struct delivery_peer *from, slice words)
 {
     const struct reply_key key = key_of(from, slice_from(words, 2));
     struct question q;

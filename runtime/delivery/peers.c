@@ -38,12 +38,12 @@ static bool is_imported_response(const struct origin *from)
     return from->from == FROM_ROUTE && from->imported;
 }
 
-/* Returns whether the message would pass between an isolated leaf node and another one, which only a service
- * import may do. A leaf node's message has an origin cluster on a route, and a tag on a gateway. */
+/* Returns whether the message comes from a leaf node and would go to an isolated one, without an import. On a
+ * route, such a message has an origin cluster. On a gateway, it has a PEERS_VIA tag. */
 static bool violates_leaf_isolation(const struct origin *from, const struct delivery_peer *to)
 {
     return (to->behind != NULL ? to->behind : to)->isolated && !from->imported &&
-           (from->from >= FROM_LEAF || from->cluster.len > 0 || peers_via_tag(from).len > 0);
+           (from->from >= FROM_LEAF || from->cluster.len > 0 || peers_get_origin_tag(from).len > 0);
 }
 
 bool peers_may_forward(const struct origin *from, const struct delivery_peer *to, slice subject)
@@ -85,13 +85,13 @@ bool peers_may_requeue(const struct origin *from, const struct delivery_peer *to
 
 /* ---- numbers ---- */
 
-slice peers_format_message_number_as_group(uint64_t number, char text[PEERS_NUMBER_TEXT])
+slice peers_encode_message_number(uint64_t number, char text[PEERS_NUMBER_TEXT])
 {
     snprintf(text, PEERS_NUMBER_TEXT, PEERS_NUMBER "%016" PRIx64, number);
     return slice_str(text);
 }
 
-uint64_t peers_take_message_number_from_groups(struct origin *from)
+uint64_t peers_extract_message_number(struct origin *from)
 {
     char text[PEERS_NUMBER_TEXT] = "";
     slice last = from->group_count > 0 ? from->groups[from->group_count - 1] : SLICE_EMPTY;

@@ -23,29 +23,29 @@ bool peers_may_forward(const struct origin *from, const struct delivery_peer *to
 /* The prefix of the queue group by which a hub chooses one server of a leaf cluster (leaf_choice.c). */
 #define PEERS_ONCE "$_ONCE_."
 
-/* Numbering. During a handover, the old and the new leader of a stream both receive a publish, and must tell
- * a second copy from a new, equal publish. So the old leader joins the queue group PEERS_NUMBERED on the
- * stream's subjects. That group gets no messages. The server at which a matching message enters the cluster
- * gives it a number instead: each of its loops counts from a random 64-bit value. A frame to another midge
- * server ends its list of groups with PEERS_NUMBER and that number in hexadecimal digits.
+/* Message numbers. During a handover, the old and the new leader of a stream both receive a publish, and must
+ * distinguish that duplicate from a new, equal publish. So the old leader joins the queue group
+ * PEERS_NUMBERED on the stream's subjects. That group gets no messages. It only makes the server at which a
+ * matching message enters the cluster number it. Each loop counts up from a random 64-bit value. A frame to
+ * another midge server carries the number as its last queue group: PEERS_NUMBER and hexadecimal digits.
  *
- * A hub sends to each server of a leaf cluster separately, so the hub numbers those messages. Both names
- * begin with PEERS_ONCE, which earlier releases reserve and ignore. */
+ * A hub sends to each server of a leaf cluster separately, so the hub numbers those messages. Both group
+ * names begin with PEERS_ONCE, which earlier releases reserve and ignore. */
 #define PEERS_NUMBERED PEERS_ONCE "numbered"
 #define PEERS_NUMBER   PEERS_ONCE "#"
 
 enum { PEERS_NUMBER_TEXT = sizeof PEERS_NUMBER + 16 };
-slice peers_format_message_number_as_group(uint64_t number, char text[PEERS_NUMBER_TEXT]);
+slice peers_encode_message_number(uint64_t number, char text[PEERS_NUMBER_TEXT]);
 /* Removes the number from the end of a received frame's groups, and returns it. Returns 0 if there is none.
  */
-uint64_t peers_take_message_number_from_groups(struct origin *from);
+uint64_t peers_extract_message_number(struct origin *from);
 
-/* A frame whose list of groups begins with this prefix has come from a leaf node and through a gateway
- * (fabric/link/frame.h). */
+/* The prefix of a pseudo queue group that names the leaf server from which a message has come. It is the
+ * first group of a frame that has passed a gateway, whose protocol names no origin (fabric/link/frame.h). */
 #define PEERS_VIA "$_VIA_."
 
 /* Returns the PEERS_VIA tag of a received message, or an empty slice. */
-static inline slice peers_via_tag(const struct origin *from)
+static inline slice peers_get_origin_tag(const struct origin *from)
 {
     bool marked =
         from->group_count > 0 && !from->imported && slice_starts(from->groups[0], SLICE_LIT(PEERS_VIA));
@@ -54,7 +54,7 @@ static inline slice peers_via_tag(const struct origin *from)
 
 /* A frame whose list of groups has this name carries no request (api_guard.h). */
 #define PEERS_UNREQUESTED PEERS_ONCE "unrequested"
-/* A frame names a target for its peer to check (targets.h) as a queue group: this prefix and the subject. */
+/* A frame carries each target of a referral (targets.h) as a queue group: this prefix, then the subject. */
 #define PEERS_REFERRED PEERS_ONCE "?"
 
 static inline bool peers_is_tried_mark(slice group)
@@ -74,7 +74,7 @@ static inline bool mqtt_copy_exists(const struct origin *from, const struct mess
             (from->mqtt_copy == MQTT_COPY_DEFAULT && from->from >= FROM_ROUTE));
 }
 
-/* The result does not depend on the subject. */
+/* Returns whether the message has a stored MQTT copy, or its MQTT publisher awaits a stream's PubAck. */
 static inline bool mqtt_message_needs_hooks(const struct origin *from, const struct message *m)
 {
     return mqtt_copy_is_announced(m->hdr) || from->capture != NULL;

@@ -21,9 +21,9 @@
 #define NOTHING SLICE_LIT(".")
 
 enum {
-    HOPS_MAX = 16,      /* A SURVEY note that travels in a circle is dropped after this many hops. */
-    QUESTION_MAX = 960, /* the bytes of a query after its verb */
-    NOTE_MAX = 1000,    /* the most bytes of a note that a connection accepts */
+    HOPS_MAX = 16,      /* A SURVEY note is dropped after this many hops, which ends any cycle. */
+    QUESTION_MAX = 960, /* the maximum length of a SURVEY note without its verb */
+    NOTE_MAX = 1000,    /* the maximum length of a note that a connection accepts */
     TABLE_BYTES = 4 << 20,
 };
 
@@ -34,11 +34,11 @@ struct receivers {
     struct reply_notes *table; /* the queries and their replies; see enum record */
     _Atomic uint64_t count;
     _Atomic uint64_t changes; /* The number of calls of receivers_invalidate_survey_replies. */
-    /* Guards the fields below, the peers' was_answered, and the setting of has_denials. */
+    /* Guards the fields below, each peer's was_answered, and writes to has_denials. */
     pthread_mutex_t lock;
     struct delivery_peer *peers;
-    bool has_answered;       /* At least one peer has was_answered set. */
-    int64_t forgets_paid_at; /* The rate limit of FORGET notes is used up until this time. */
+    bool has_answered;       /* This server has replied to a peer's survey since its last FORGET note. */
+    int64_t forgets_paid_at; /* FORGETs pause while this is 1 s or more ahead. Each adds FORGET_NS. */
 };
 
 struct receivers *receivers_new(struct env *env)
@@ -108,14 +108,15 @@ void receivers_remove_peer(struct delivery_host *h, struct delivery_peer *p)
     pthread_mutex_unlock(&h->receivers->lock);
 }
 
-void receivers_on_denies_note(struct delivery *d, struct delivery_peer *p)
+void receivers_on_peer_has_deny_lists(struct delivery *d, struct delivery_peer *p)
 {
     atomic_store(&p->has_denials, true);
     if (p->has_joined)
         receivers_announce_deny_lists(d);
 }
 
-/* FORGET is rate-limited, so that a client that subscribes all the time cannot stall other consumers. */
+/* A FORGET note makes a peer discard its cached survey replies. The notes are rate-limited, so that a client
+ * that subscribes all the time cannot stall other consumers. */
 void receivers_invalidate_survey_replies(struct delivery *d)
 {
     struct receivers *r = d->host->receivers;
@@ -182,12 +183,12 @@ static uint64_t number_of(slice word)
     return number;
 }
 
-/* The kinds of table entry. The loops that send a SURVEY and the loop that gets the reply write different
- * kinds, so neither overwrites the other's. */
+/* The kinds of entry in `table`. Queries and replies are separate entries, because different loops write them
+ * and must not overwrite each other. */
 enum record {
     ASKED,    /* a struct asking, keyed by the query's text */
     ANSWERED, /* a struct answer_note, keyed by the query's text */
-    RECALLED, /* the last struct answer_note, keyed by the query's text without its numbers */
+    RECALLED, /* the latest struct answer_note, keyed by the query without HOPS, SINCE and SEQ */
     RECORDS
 };
 
@@ -219,8 +220,8 @@ static void save(struct delivery *d, const struct delivery_peer *p, enum record 
                     value, d->loop->now);
 }
 
-/* Sends a SURVEY note unless it was just sent, and returns for how long the peer has not replied. A renewal
- * does not wait for the previous reply, because a round trip may outlast a reply's validity. */
+/* Sends a SURVEY note unless one was just sent, and returns how long the peer has not replied, in ns.
+ * `is_renewal` refreshes a cached reply, even with a query in flight, as a round trip may outlast a reply. */
 static int64_t query_peer(struct delivery *d, struct delivery_peer *p, slice words, int64_t answered_at,
                           bool is_renewal)
 {
@@ -243,7 +244,7 @@ static int64_t query_peer(struct delivery *d, struct delivery_peer *p, slice wor
     return now - q.opened_at;
 }
 
-/* An empty `stored` requests all deny entries. Returns an empty slice if the SURVEY note is too long. */
+/* Returns the query, or nothing if it is too long. An empty `stored` asks for all receivers' deny entries. */
 static slice format_survey_note(const struct survey *s, const struct account *a,
                                 const struct delivery_peer *p, slice subject, slice stored,
                                 uint8_t text[QUESTION_MAX])
@@ -274,7 +275,7 @@ static enum reply get_or_request_survey_reply(struct delivery *d, struct deliver
     return is_valid ? REPLY_KNOWN : silence < OVERDUE_NS ? REPLY_AWAITED : REPLY_OVERDUE;
 }
 
-static bool covers(slice entries, slice stored)
+static bool has_deny_entry_for_subject(slice entries, slice stored)
 {
     const slice bare = reply_prefix_strip(stored);
     while (entries.len > 0) {
@@ -286,10 +287,11 @@ static bool covers(slice entries, slice stored)
     return false;
 }
 
-/* Treats an unresponsive peer as denying, so that other members of its queue group get the messages. The
- * entry ">" makes a surveying server ask about each message, so that the denial is recorded per subject. */
-static void record_denial_for_silent_peer(struct delivery *d, struct delivery_peer *p, slice words,
-                                          struct survey *s)
+/* Treats an unresponsive peer as denying, so that other members of its queue group get the messages. If the
+ * survey collects deny entries, the peer's entry is ">". That matches every stored subject, so the querying
+ * server then surveys each of them singly. */
+static void treat_unresponsive_peer_as_denying(struct delivery *d, struct delivery_peer *p, slice words,
+                                               struct survey *s)
 {
     const struct answer_note denial = {.findings = DENIES};
     if (s->stored.len == 0)
@@ -317,13 +319,15 @@ void receivers_survey_peer(struct delivery *d, struct account *a, struct deliver
         return;
     enum reply reply =
         get_or_request_survey_reply(d, p, format_survey_note(s, a, p, subject, SLICE_EMPTY, text), &found);
-    /* Survey the stored subject itself if a deny entry covers it, or the general reply was not just TAKES. */
+    /* The reply above lists the deny entries of the peer's receivers. Query the peer again for this stored
+     * subject, unless that reply shows that a receiver takes the message and no entry covers the subject. */
     if (reply == REPLY_KNOWN && s->stored.len > 0 &&
-        (found.findings != TAKES || covers(slice_make(found.entries, found.len), s->stored)))
+        (found.findings != TAKES ||
+         has_deny_entry_for_subject(slice_make(found.entries, found.len), s->stored)))
         reply =
             get_or_request_survey_reply(d, p, format_survey_note(s, a, p, subject, s->stored, text), &found);
     if (reply == REPLY_OVERDUE && s->is_in_group)
-        record_denial_for_silent_peer(d, p, format_survey_note(s, a, p, subject, s->stored, text), s);
+        treat_unresponsive_peer_as_denying(d, p, format_survey_note(s, a, p, subject, s->stored, text), s);
     if (reply != REPLY_KNOWN) {
         s->awaits_peer = true;
         s->awaits_member |= s->is_in_group && reply == REPLY_AWAITED;
@@ -357,10 +361,10 @@ void receivers_survey_sub(struct delivery *d, const struct origin *from, struct 
         s->takes = true;
 }
 
-/* Surveys a response that would go to another cluster on its mapped reply subject. Returns false if the
- * subject is no such response. */
-static bool survey_mapped_response(struct delivery *d, const struct origin *from, struct account *a,
-                                   slice subject, struct survey *s)
+/* If `subject` is the reply subject of a request that came from another cluster, surveys the receivers of its
+ * `_GR_.` form there. Returns whether it has found a connection that leads to them. */
+static bool survey_gateway_reply_receivers(struct delivery *d, const struct origin *from, struct account *a,
+                                           slice subject, struct survey *s)
 {
     bool found = false;
     if (atomic_load_explicit(&d->host->reply_map_count, memory_order_relaxed) == 0 ||
@@ -377,11 +381,11 @@ static bool survey_mapped_response(struct delivery *d, const struct origin *from
     return found;
 }
 
-static void survey_matches(struct delivery *d, const struct origin *from, struct account *a, slice subject,
-                           struct survey *s)
+static void survey_matching_subs(struct delivery *d, const struct origin *from, struct account *a,
+                                 slice subject, struct survey *s)
 {
     const struct sublist_result *r = delivery_match(d, a, subject);
-    /* A gateway that has not advertised its interest gets the message without a match. */
+    /* A gateway in optimistic mode gets the message even if no subscription matches. */
     s->takes |= r->plain_count + r->group_count == 0 && from->from != FROM_ROUTE &&
                 from->from != FROM_GATEWAY &&
                 atomic_load_explicit(&d->host->gateways_optimistic, memory_order_relaxed);
@@ -407,13 +411,13 @@ void receivers_survey(struct delivery *d, const struct origin *from, struct acco
     if (d->depth + 1 == DELIVERY_DEPTH_MAX || subject.len == 0)
         return;
     d->depth++;
-    if (!survey_mapped_response(d, from, a, subject, s))
-        survey_matches(d, from, a, subject, s);
+    if (!survey_gateway_reply_receivers(d, from, a, subject, s))
+        survey_matching_subs(d, from, a, subject, s);
     d->depth--;
 }
 
-bool receivers_would_withhold(struct delivery *d, const struct origin *from, const struct sub *member,
-                              const struct message *m)
+bool receivers_member_would_deny(struct delivery *d, const struct origin *from, const struct sub *member,
+                                 const struct message *m)
 {
     struct survey s = {.stored = m->shown, .recalls = true};
     if (atomic_load_explicit(&d->host->receivers->count, memory_order_relaxed) > 0)
@@ -423,7 +427,7 @@ bool receivers_would_withhold(struct delivery *d, const struct origin *from, con
 
 /* ---- servers that make no surveys ---- */
 
-bool receivers_include_older_server(struct delivery *d, struct account *a, slice subject)
+bool receivers_subject_has_legacy_peer(struct delivery *d, struct account *a, slice subject)
 {
     bool found = false;
     d->depth++;
@@ -437,7 +441,7 @@ bool receivers_include_older_server(struct delivery *d, struct account *a, slice
     return found;
 }
 
-bool receivers_has_peer_without_survey_support(struct delivery *d)
+bool receivers_has_non_surveying_peer(struct delivery *d)
 {
     struct receivers *r = d->host->receivers;
     bool found = false;
@@ -455,8 +459,8 @@ slice receivers_account_of_survey_note(slice words)
     return skip_words(words, QUESTION_WORDS - 1);
 }
 
-static void survey_for_peer(struct delivery *d, const struct origin *from, struct account *a, slice subject,
-                            struct survey *s)
+static void run_survey_requested_by_peer(struct delivery *d, const struct origin *from, struct account *a,
+                                         slice subject, struct survey *s)
 {
     if (from->from == FROM_LEAF || from->from == FROM_SPOKE)
         receivers_survey(d, from, a, delivery_map_subject(d, account_share(a), subject), s);
@@ -485,7 +489,7 @@ void receivers_on_survey_query(struct delivery *d, struct delivery_peer *p, cons
     struct receivers *r = d->host->receivers;
     const uint64_t changes = atomic_load(&r->changes);
     if (a != NULL)
-        survey_for_peer(d, from, a, subject, &s);
+        run_survey_requested_by_peer(d, from, a, subject, &s);
     if (survey_is_pending(&s))
         return;
     struct codec_out note = codec_out_on(text, sizeof text);
@@ -494,7 +498,8 @@ void receivers_on_survey_query(struct delivery *d, struct delivery_peer *p, cons
     put_word(&note, words);
     codec_out_put(&note, codec_out_ok(&s.entries) ? codec_out_slice(&s.entries) : SLICE_LIT(" >"));
     pthread_mutex_lock(&r->lock);
-    /* Drop the reply if the receivers have changed, or the stale reply could arrive after FORGET. */
+    /* Drop the reply if the receivers have changed. It could otherwise arrive after the FORGET note that
+     * tells the peer to discard its cached replies. */
     if (atomic_load(&r->changes) == changes) {
         send_note(d, p, codec_out_slice(&note));
         r->has_answered = p->was_answered = true;

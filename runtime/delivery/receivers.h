@@ -10,20 +10,20 @@
  *     SURVEYED FINDINGS HOPS SINCE SEQ STORED SUBJECT ACCOUNT [ENTRY...]
  *     FORGET
  *
- * A server sends DENIES once on each connection, from the time that one of its clients has had a subscribe
- * deny list or a peer has sent DENIES. Only such a peer is asked. So nothing is surveyed among servers
- * without such clients, and the Go server and earlier releases get no question.
+ * Once a server has had a client with a subscribe deny list, or has received DENIES, it sends DENIES once on
+ * each connection. Only peers that have sent DENIES are queried. So servers without deny lists make no
+ * surveys, and the Go server and earlier releases get no query.
  *
- * The first question has the STORED subject ".", and its answer lists the deny entries of all receivers. Only
- * a message that one of those covers needs a question of its own. An answer holds for RECEIVERS_VALID_NS, and
- * is renewed while it is in use. FORGET ends the answers of its sender earlier. A peer that waits for another
- * sends nothing, and the question is repeated. A leaf connection has the ACCOUNT ".".
+ * STORED is the message's stored subject. The first query has "." there, and its reply lists the deny entries
+ * of all receivers. Only a message that one of those entries covers needs its own query. A reply is valid for
+ * RECEIVERS_VALID_NS, and is renewed while in use. FORGET invalidates all replies of its sender. A peer that
+ * still awaits its own peers does not reply, so the query is repeated. On a leaf connection ACCOUNT is ".".
  *
- * A message whose question does not fit into a note counts as denied. The table of answers is bounded, and a
- * question is repeated after an eviction.
+ * A message whose query does not fit into a note counts as denied. The cache of replies is bounded, and an
+ * evicted reply is requested again.
  *
- * The functions run on any loop that is online, and without an outbox lock. The match of the current message
- * stays valid.
+ * The functions run on any loop that is online, and without an outbox lock. The sublist result of the current
+ * message stays valid.
  *
  * Tests: test_guard_sim, test_on_behalf */
 #ifndef DELIVERY_RECEIVERS_H
@@ -34,23 +34,24 @@
 #define RECEIVERS_VALID_NS INT64_C(200000000)
 
 struct survey {
-    /* The subject of the stored message. If it is empty, the survey collects `entries` instead. */
+    /* The message's stored subject. If it is empty, the survey collects the receivers' deny entries. */
     slice stored;
-    uint64_t seq; /* The message's sequence, so that a peer's reply is used for only one message. */
-    /* A number that changes when the subject gets its first subscriber, which invalidates earlier replies. */
+    uint64_t seq; /* The stream sequence. A peer's cached reply to a survey applies only to this message. */
+    /* Changes when the delivery subject gets its first subscriber, so that cached replies no longer apply. */
     uint64_t since;
-    unsigned hops;    /* The number of connections that the survey has crossed. */
-    bool recalls;     /* The survey uses the last answer for the stored subject, and asks no peer. */
+    unsigned hops;    /* The number of server-to-server links that the survey has crossed. */
+    bool recalls;     /* Use each peer's latest reply for the stored subject, and send no query. */
     bool is_in_group; /* The survey is visiting a member of a queue group. */
 
-    bool takes;         /* A receiver would get the message. */
-    bool denies;        /* A deny entry would withhold it from a receiver. */
-    bool awaits_peer;   /* A peer has yet to answer. */
-    bool awaits_member; /* The awaited peer has a queue member, and has been silent for less than a second. */
-    struct codec_out entries; /* Deny entries, each after a space. An overflow stands for ">". */
+    bool takes;               /* A receiver would get the message. */
+    bool denies;              /* A deny entry would withhold the message from a receiver. */
+    bool awaits_peer;         /* A peer has yet to answer. */
+    bool awaits_member;       /* A queue member's server has yet to answer, and is not overdue (1 s). */
+    struct codec_out entries; /* Deny entries, each after a space. If they overflow, ">" is assumed. */
 };
 
-/* One receiver that takes the message ends the survey, so a silent peer does not hold up the others. */
+/* Returns whether the survey must wait for a peer's reply. It waits for all peers until it has found a
+ * receiver that would get the message, and after that only for peers that have a queue subscriber. */
 static inline bool survey_is_pending(const struct survey *s)
 {
     return s->awaits_member || (s->awaits_peer && !s->takes);
@@ -76,34 +77,35 @@ void receivers_survey_sub(struct delivery *, const struct origin *, struct accou
 void receivers_survey_peer(struct delivery *, struct account *, struct delivery_peer *, slice subject,
                            struct survey *);
 
-/* Returns whether the peer of this queue member has lately answered that it would withhold the delivery. */
-bool receivers_would_withhold(struct delivery *, const struct origin *, const struct sub *,
-                              const struct message *);
+/* Returns whether the peer of this queue member has last replied that it would withhold the message. */
+bool receivers_member_would_deny(struct delivery *, const struct origin *, const struct sub *,
+                                 const struct message *);
 
-/* These find peers that cannot reply to surveys: Go servers and earlier releases. The first looks among the
- * subscribers of the subject, and the second among routes and gateways. Call them only for a client with a
- * deny list, because only then has every other peer sent DENIES, or is about to. */
-bool receivers_include_older_server(struct delivery *, struct account *, slice subject);
-bool receivers_has_peer_without_survey_support(struct delivery *);
+/* These return whether there is a peer that cannot reply to surveys: a Go server or an earlier release. The
+ * first searches the subject's subscribers, and the second all routes and gateways. They recognize such a
+ * peer by its missing DENIES note. Current servers send that note only once a deny list exists, so call these
+ * only for a client that has one. */
+bool receivers_subject_has_legacy_peer(struct delivery *, struct account *, slice subject);
+bool receivers_has_non_surveying_peer(struct delivery *);
 
 /* ---- connections and their notes ---- */
 
-/* Reports that a client has a deny list that covers stored messages. When it returns, every connection has
- * DENIES in its outbox. */
+/* Call this when a client has a deny list that covers stored messages. On return, DENIES has been queued on
+ * every connection. */
 void receivers_announce_deny_lists(struct delivery *);
 
-/* Reports that a client with a deny list has joined a queue group, or has got its deny list after it had
- * subscribed. The peers that have an answer get FORGET, up to five times a second. */
+/* Call this when a client with a deny list joins a queue group, or a client with subscriptions gets a deny
+ * list. It sends FORGET to the peers that have cached a reply, at most five times a second. */
 void receivers_invalidate_survey_replies(struct delivery *);
 
 /* [the connection's loop] Adds a connection to the peers that surveys query. Call it once other loops may
- * write to it, before it sends interest. It must leave before it is freed, joined or not. */
+ * write to it, before it sends interest. Always call receivers_remove_peer before freeing a connection. */
 void receivers_add_peer(struct delivery *, struct delivery_peer *);
 void receivers_remove_peer(struct delivery_host *, struct delivery_peer *);
 
-/* [the connection's loop] These handle DENIES, FORGET, SURVEY and SURVEYED. `from` is the origin of
- * the peer's messages. `a` is the account of the question, or NULL if this server does not know it. */
-void receivers_on_denies_note(struct delivery *, struct delivery_peer *);
+/* [the connection's loop] These handle DENIES, FORGET, SURVEY and SURVEYED. `from` is the origin of the
+ * peer's messages. `a` is the account that the SURVEY names, or NULL if this server does not know it. */
+void receivers_on_peer_has_deny_lists(struct delivery *, struct delivery_peer *);
 void receivers_on_forget_note(struct delivery *, struct delivery_peer *);
 void receivers_on_survey_query(struct delivery *, struct delivery_peer *, const struct origin *from,
                                struct account *a, slice words);

@@ -27,7 +27,7 @@ struct reply_key {
 struct reply_notes *reply_notes_new(struct env *env, int64_t life, size_t room, _Atomic uint64_t *count);
 void reply_notes_free(struct reply_notes *n); /* NULL is allowed */
 
-/* Adds a note. It is silently dropped if it needs more than 1/16 of `room`. */
+/* Stores `value` for `key`, unless it needs more than 1/16 of the table's size limit. */
 void reply_notes_put(struct reply_notes *n, const struct reply_key *key, slice value, int64_t now);
 
 /* Replaces the contents of `value` with the newest note for `key`. Returns false if there is none or

@@ -13,14 +13,14 @@
 
 /* ---- subjects ---- */
 
-/* Returns whether streams reply on the subject: to gets, pull requests, mirrors and sourcing streams. */
+/* Returns whether this is a reply subject of the kind that gets, pulls, mirrors and sourcing streams use. */
 static bool is_inbox(slice subject)
 {
     return api_guard_is_inbox(subject) || slice_starts(subject, SLICE_LIT("_GR_.")) ||
            slice_starts(subject, SLICE_LIT("$JS.")) || slice_starts(subject, SLICE_LIT("$JSC."));
 }
 
-static bool matches_any_case(const struct subject_set *set, slice subject)
+static bool matches_ignoring_case(const struct subject_set *set, slice subject)
 {
     uint8_t room[256], *lower = subject.len <= sizeof room ? room : must_malloc(subject.len);
     memcpy(lower, subject.ptr, subject.len);
@@ -39,7 +39,7 @@ bool stamp_applies_to_subject(const struct share *s, slice subject)
         slice_starts(subject, SLICE_LIT("$SYS.")) || slice_starts(subject, SLICE_LIT("$MQTT.")) ||
         slice_starts(subject, SLICE_LIT("$NRG.")))
         return false;
-    return s->stamps_any_case ? matches_any_case(s->stamped, subject)
+    return s->stamps_any_case ? matches_ignoring_case(s->stamped, subject)
                               : subject_set_ask(s->stamped, subject, SLICE_EMPTY).plain;
 }
 
@@ -58,11 +58,11 @@ static struct message *copy_with_stamp(struct message *m, slice value, struct st
     use_message_unchanged(m, room);
     if (value.len == 0 && !stamp_is_in_headers(lines))
         return m;
-    const slice status = stamp_take_line(&lines);
+    const slice status = stamp_next_header_line(&lines);
     codec_out_put(&room->hdr,
                   status.len == 0 || stamp_is_in_headers(status) ? SLICE_LIT("NATS/1.0") : status);
     codec_out_put(&room->hdr, SLICE_LIT("\r\n"));
-    stamp_copy_headers_replacing_stamp(&room->hdr, lines, value);
+    stamp_replace_in_headers(&room->hdr, lines, value);
     codec_headers_end(&room->hdr);
     if (!codec_out_ok(&room->hdr))
         return NULL;
@@ -90,7 +90,7 @@ struct message *stamp_strip_if_too_large(struct message *m, size_t limit, struct
     return message_size(plain) <= limit ? plain : m;
 }
 
-/* A consumer's delivery has two subjects, and subscribers see the stored one. */
+/* Also checks the stored subject of a consumer's delivery, because subscribers see that one. */
 static bool has_stamped_subject(const struct share *s, const struct message *m)
 {
     return stamp_applies_to_subject(s, m->subject) || stamp_applies_to_subject(s, m->shown);
@@ -118,8 +118,7 @@ struct message *stamp_on_import(const struct share *s, struct message *m, const 
                                 slice before, struct stamped *room)
 {
     slice earlier;
-    /* The exporter has removed forged stamps, so a stamp on an inbox message comes from a stream, and stays.
-     */
+    /* If the account `from` removes forged stamps, a stamp on an inbox message is genuine, and stays. */
     if (is_inbox(m->subject))
         return stamp_is_enabled_for_account(from) ? use_message_unchanged(m, room) : stamp_strip(m, room);
     if (from == NULL || !has_stamped_subject(s, m))
@@ -133,14 +132,14 @@ struct message *stamp_on_import(const struct share *s, struct message *m, const 
         codec_out_byte(&value, ' ');
     }
     codec_out_put(&value, SLICE_LIT("(account "));
-    stamp_put_name(&value, from->name);
+    stamp_put_escaped_name(&value, from->name);
     codec_out_byte(&value, ')');
     use_message_unchanged(m, room);
     struct message *result = codec_out_ok(&value) ? copy_with_stamp(m, codec_out_slice(&value), room) : NULL;
     return result;
 }
 
-void stamp_release(struct stamped *room)
+void stamp_free_message_copy(struct stamped *room)
 {
     body_drop(room->message.body);
     free(room->hdr.ptr);

@@ -19,7 +19,7 @@ static inline bool stamp_is_enabled_for_account(const struct share *s)
     return s != NULL && s->stamped != NULL;
 }
 
-/* Returns whether the subject gets the publisher's header. Inboxes and the servers' own subjects never do. */
+/* Returns whether messages on the subject get a stamp. Inboxes and system subjects never do. */
 bool stamp_applies_to_subject(const struct share *, slice subject);
 
 /* A copy of a message with another header block. */
@@ -30,24 +30,25 @@ struct stamped {
 };
 
 /* The next functions return the message to deliver: `m` itself if it needs no change, its copy in `room`, or
- * NULL on allocation failure. stamp_release must follow in any case. The subject must be mapped already. */
+ * NULL on allocation failure. stamp_free_message_copy must follow in any case. The subject must be mapped
+ * already. */
 
-/* Sets or removes the header of a client's message. `value` names the client's user, or is NULL. */
+/* Sets or removes the stamp of a client's message. `value` names the client's user, or is NULL. */
 struct message *stamp_client_message(const struct share *, struct message *m, const char *value,
                                      struct stamped *room);
-/* Sets or removes the header of a leaf connection's message. `value` names its login, or is NULL. A stream's
- * message to an inbox keeps the header. */
+/* Sets or removes the stamp of a leaf connection's message. `value` names the leaf node's user, or is NULL. A
+ * stream's message to an inbox keeps its stamp. */
 struct message *stamp_leaf_message(const struct share *, struct message *m, const char *value,
                                    struct stamped *room);
-/* Sets or removes the header of an imported message, which had the subject `before` in the account `from`. A
- * stream's message to an inbox keeps the header. */
+/* Sets or removes the stamp of an imported message, which had the subject `before` in the account `from`. A
+ * message to an inbox keeps its stamp only if `from` removes forged stamps. */
 struct message *stamp_on_import(const struct share *, struct message *m, const struct share *from,
                                 slice before, struct stamped *room);
 struct message *stamp_strip(struct message *m, struct stamped *room);
-/* Removes the publisher's header if the message fits into `limit` bytes only without it. It then also removes
- * a header block that has nothing else. Never returns NULL: after an allocation failure the header stays. */
+/* Removes the stamp if the message fits into `limit` bytes only without it. If no other header remains, it
+ * removes the whole block. Never returns NULL: after an allocation failure the stamp stays. */
 struct message *stamp_strip_if_too_large(struct message *m, size_t limit, struct stamped *room);
 
-void stamp_release(struct stamped *room);
+void stamp_free_message_copy(struct stamped *room);
 
 #endif

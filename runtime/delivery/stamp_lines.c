@@ -15,7 +15,7 @@ static slice skip_blanks(slice text)
     return text;
 }
 
-/* Sets *value to the text after the colon. Libraries differ, so letter case and blanks do not count. */
+/* Sets *value to the text after the colon. Ignores case and blanks, as some client libraries do. */
 static bool starts_with_header_name(slice text, slice name, slice *value)
 {
     text = skip_blanks(text);
@@ -26,8 +26,8 @@ static bool starts_with_header_name(slice text, slice name, slice *value)
     return slice_starts(text, SLICE_LIT(":"));
 }
 
-/* Returns whether the text begins the publisher's header, also as an Nmqtt-Property, which MQTT subscribers
- * get as a user property whose name is in base64. */
+/* Returns whether the text begins with a stamp, or with an Nmqtt-Property header that has the stamp's name in
+ * base64, which MQTT subscribers would get as a user property. */
 static bool starts_with_stamp_header(slice text)
 {
     enum { NAME = sizeof STAMP_HEADER - 1, ENCODED = NAME / 3 * 4 };
@@ -43,7 +43,7 @@ static bool starts_with_stamp_header(slice text)
            bytes_equal_folded(slice_make(name, len), SLICE_LIT(STAMP_HEADER));
 }
 
-/* Some client libraries end a line at a bare CR or LF, so the search does too. */
+/* A stamp header after a bare CR or LF counts too, because some client libraries end a line there. */
 bool stamp_is_in_headers(slice hdr)
 {
     for (size_t at = 0; at < hdr.len; at++) {
@@ -55,7 +55,7 @@ bool stamp_is_in_headers(slice hdr)
     return false;
 }
 
-slice stamp_take_line(slice *rest)
+slice stamp_next_header_line(slice *rest)
 {
     const uint8_t *end = rest->len == 0 ? NULL : memmem(rest->ptr, rest->len, "\r\n", 2);
     const slice line = end == NULL ? *rest : slice_first(*rest, (size_t)(end - rest->ptr));
@@ -63,11 +63,11 @@ slice stamp_take_line(slice *rest)
     return line;
 }
 
-void stamp_copy_headers_replacing_stamp(struct codec_out *out, slice lines, slice value)
+void stamp_replace_in_headers(struct codec_out *out, slice lines, slice value)
 {
-    /* Only lines that end in CR LF are removed. The permission checks have read the block already, so text
-     * that they took for a part of a value must not become a header. */
-    for (slice line; (line = stamp_take_line(&lines)).len > 0;) {
+    /* Split only at CR LF. The permission checks have read text after a bare CR or LF as part of a value, so
+     * that text must not become a header now. */
+    for (slice line; (line = stamp_next_header_line(&lines)).len > 0;) {
         if (stamp_is_in_headers(line))
             continue;
         codec_out_put(out, line);
@@ -93,7 +93,7 @@ static size_t unicode_space_len(slice text)
     return is_u2000_to_u200b ? 3 : 0;
 }
 
-void stamp_put_name(struct codec_out *out, slice name)
+void stamp_put_escaped_name(struct codec_out *out, slice name)
 {
     for (size_t i = 0, space_end = 0; i < name.len; i++) {
         const uint8_t c = name.ptr[i];
@@ -116,6 +116,6 @@ char *stamp_value_new(slice name, const char *remark)
     struct codec_out out = codec_out_on(text, sizeof text);
     if (name.len == 0 || name.len > STAMP_NAME_MAX)
         return NULL;
-    stamp_put_name(&out, name);
-    return must_printf("%.*s%s%s", (int)out.len, text, remark[0] != '\0' ? " " : "", remark);
+    stamp_put_escaped_name(&out, name);
+    return must_asprintf("%.*s%s%s", (int)out.len, text, remark[0] != '\0' ? " " : "", remark);
 }

@@ -9,22 +9,22 @@
 
 #define STAMP_HEADER "Midge-Publisher"
 
-/* A user with a longer name gets no header. */
+/* A user with a longer name gets no stamp. */
 enum { STAMP_NAME_MAX = 1024 };
 
-/* Returns whether any client library might find the publisher's header in this block, or in these lines. */
+/* Returns whether any client library might find a stamp in `hdr`, which is a header block or some lines. */
 bool stamp_is_in_headers(slice hdr);
 
-/* Returns the header's value for a user, which the caller frees, or NULL for an empty or too long name. The
- * name is escaped, so that it cannot end in a remark such as " (leaf node)". `remark` may be empty. */
+/* Returns the user's name, followed by `remark`, such as "(leaf node)" or "". The name is escaped, so that it
+ * cannot imitate a remark. The caller frees the result. An empty or too long name gives NULL. */
 char *stamp_value_new(slice name, const char *remark);
 
 /* Removes the first line from *rest, and returns it without its CR LF. */
-slice stamp_take_line(slice *rest);
-/* Appends the header lines up to the first empty one, leaving out the publisher's header. Then appends that
- * header with `value`, unless `value` is empty. */
-void stamp_copy_headers_replacing_stamp(struct codec_out *out, slice lines, slice value);
+slice stamp_next_header_line(slice *rest);
+/* Appends the header lines up to the first empty one, without any stamp. Then appends a stamp with `value`,
+ * unless `value` is empty. */
+void stamp_replace_in_headers(struct codec_out *out, slice lines, slice value);
 
-void stamp_put_name(struct codec_out *out, slice name);
+void stamp_put_escaped_name(struct codec_out *out, slice name);
 
 #endif

@@ -10,8 +10,8 @@
 #include "account/permissions.h"
 #include "interest/sublist.h"
 
-/* Returns whether the subject is an inbox that the subscription matches only by a leading "*" before a
- * literal token. */
+/* Returns whether the subject is an inbox and the subscription's pattern is like "*.orders.>": a "*" and then
+ * a literal token. The caller has matched the two already. */
 static inline bool is_inbox_under_leading_wildcard(const struct sub *sub, slice subject)
 {
     const slice pattern = sub_subject(sub);

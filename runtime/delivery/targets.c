@@ -33,8 +33,8 @@ bool targets_are_in_headers(slice hdr)
     return false;
 }
 
-/* Sets how strictly the message is checked. Users with grants or OIDC tokens are always checked: only midge
- * has such users, so no existing application relies on the looser rules. */
+/* Sets how strictly the message is checked. The checks cannot be turned off for users with grants or OIDC
+ * tokens: the Go server has no such users, so no existing application relies on the looser rules. */
 static void set_check_levels(struct targets_check *c, const struct hardening *h)
 {
     const bool has_grants = permissions_have_grants(c->permissions),
@@ -50,11 +50,12 @@ static void set_check_levels(struct targets_check *c, const struct hardening *h)
 }
 
 /* A leaf node states the stored subject of its own consumers' messages. */
-static bool may_show_subject(struct targets_check *c, const struct message *m)
+static bool may_leaf_claim_stored_subject(struct targets_check *c, const struct message *m)
 {
     const slice to = reply_prefix_strip(m->subject);
     return m->shown.len == 0 || slice_starts(to, SLICE_LIT("_INBOX")) ||
-           targets_is_server_reply_subject(to) || targets_may_publish(c, "stored subject", m->shown, false);
+           targets_is_server_reply_subject(to) ||
+           targets_user_may_publish_to(c, "stored subject", m->shown, false);
 }
 
 static bool may_roll_up(struct targets_check *c, const struct message *m)
@@ -65,31 +66,32 @@ static bool may_roll_up(struct targets_check *c, const struct message *m)
     struct codec_out no_room = codec_out_on(NULL, 0); /* A key's subject needs none. */
     slice domain;
     const slice key = grants_subject_in_domain(m->subject, &domain, &no_room);
-    return targets_may_empty_buckets(c, "rollup of", key.len > 0 ? key : m->subject);
+    return targets_may_write_whole_bucket(c, "rollup of", key.len > 0 ? key : m->subject);
 }
 
-static bool passes_checks_for_users_with_grants(struct targets_check *c, const struct message *m)
+static bool passes_grant_checks(struct targets_check *c, const struct message *m)
 {
     return c->targets == TARGETS_UNCHECKED || !permissions_have_grants(c->permissions) ||
-           (may_roll_up(c, m) && may_show_subject(c, m) &&
+           (may_roll_up(c, m) && may_leaf_claim_stored_subject(c, m) &&
             (!targets_is_pull(c, m->subject) || targets_may_receive_deliveries_on(c, "reply", m->reply)));
 }
 
 /* A scheduled message can name a source subject, whose last message the server publishes to the target. */
-static bool may_schedule(struct targets_check *c, slice hdr)
+static bool may_use_schedule_subjects(struct targets_check *c, slice hdr)
 {
     const slice target = header_of(hdr, SCHEDULE "Target"), source = header_of(hdr, SCHEDULE "Source");
     const bool administers =
         targets_user_is_stream_admin(c, &(struct targets_call){.prefixes = {SLICE_LIT("$JS.API")}});
-    /* Even a strict server checks the schedule's source subject at TARGETS_DEFAULT, so old schedules pass. */
+    /* The schedule's source subject gets the default check even if reads are checked strictly, so that
+     * applications that already use schedules keep working. */
     const enum targets_level reads = c->reads;
     c->reads = TARGETS_DEFAULT;
     const bool may_copy = source.len == 0 || reads == TARGETS_UNCHECKED ||
-                          targets_may_read(c, "schedule source", source, true, administers);
+                          targets_user_may_copy_from(c, "schedule source", source, true, administers);
     c->reads = reads;
-    return may_copy &&
-           (c->targets == TARGETS_UNCHECKED ||
-            targets_may_publish(c, "schedule target", target, administers && c->targets == TARGETS_DEFAULT));
+    return may_copy && (c->targets == TARGETS_UNCHECKED ||
+                        targets_user_may_publish_to(c, "schedule target", target,
+                                                    administers && c->targets == TARGETS_DEFAULT));
 }
 
 static bool are_header_targets_allowed(struct targets_check *c, slice hdr)
@@ -97,23 +99,25 @@ static bool are_header_targets_allowed(struct targets_check *c, slice hdr)
     const slice topic = header_of(hdr, TARGETS_RESPONSE_TOPIC);
     if (api_guard_reaches_api(c->delivery, c->principal->account, topic))
         return targets_refuse(c, "response topic", topic, "it leads to the JetStream API");
-    return targets_may_reply_on(c, topic, false) && may_schedule(c, hdr);
+    return targets_user_may_use_reply_subject(c, topic, false) && may_use_schedule_subjects(c, hdr);
 }
 
 static bool passes_all_checks(struct targets_check *c, const struct message *m)
 {
     if ((targets_are_in_headers(m->hdr) && !are_header_targets_allowed(c, m->hdr)) ||
-        !passes_checks_for_users_with_grants(c, m) ||
-        ((c->targets != TARGETS_UNCHECKED || c->reads != TARGETS_UNCHECKED) && !targets_allow_request(c, m)))
+        !passes_grant_checks(c, m) ||
+        ((c->targets != TARGETS_UNCHECKED || c->reads != TARGETS_UNCHECKED) &&
+         !targets_is_api_request_allowed(c, m)))
         return false;
     if (targets_reply_is_cached(c->delivery, c->principal, c->share, m->subject, m->reply) ||
-        targets_may_reply_on(c, m->reply, targets_is_jetstream_subject(reply_prefix_strip(m->subject))))
+        targets_user_may_use_reply_subject(c, m->reply,
+                                           targets_is_jetstream_subject(reply_prefix_strip(m->subject))))
         return true;
     c->drops_reply = c->leaf_subject.len > 0 && c->targets == TARGETS_DEFAULT;
     return c->drops_reply;
 }
 
-/* Logs what the default checks would have refused in a message that has passed because they are off. */
+/* For a message that has passed while some checks are turned off, logs what those would have refused. */
 static __attribute__((noinline)) void rehearse(const struct targets_check *real, const struct message *m,
                                                const struct hardening *defaults)
 {
@@ -144,7 +148,7 @@ bool targets_allowed(struct targets_check *c, const struct message *m)
     return true;
 }
 
-struct message targets_put_api_error(const struct targets_check *c, uint8_t room[TARGETS_ANSWER_MAX])
+struct message targets_format_api_error(const struct targets_check *c, uint8_t room[TARGETS_ANSWER_MAX])
 {
     char text[TARGETS_REFUSAL_MAX + 64];
     struct codec_out out = codec_out_on(room, TARGETS_ANSWER_MAX);
@@ -173,7 +177,7 @@ void targets_publish_api_error(const struct targets_check *c, slice reply)
     struct message_sizes sizes;
     if (!slice_starts(reply, SLICE_LIT("_INBOX")) || !permissions_receive(c->permissions, reply, SLICE_EMPTY))
         return;
-    struct message answer = targets_put_api_error(c, room);
+    struct message answer = targets_format_api_error(c, room);
     answer.subject = reply;
     message_sizes(&answer, &sizes);
     (void)delivery_publish(c->delivery, &(struct origin){.from = FROM_INTERNAL}, c->principal->account,
@@ -197,7 +201,8 @@ bool targets_is_published_dead_letter(const struct message *m)
 bool targets_mark_dead_letter_unverified(struct message *m, struct unchecked_letter *room)
 {
     slice lines = m->hdr;
-    (void)stamp_take_line(&lines); /* The first line is dropped, with any text after a bare LF in it. */
+    (void)stamp_next_header_line(
+        &lines); /* The first line is dropped, with any text after a bare LF in it. */
     room->hdr = (struct codec_out){.grow = array_grow_out};
     codec_out_put(&room->hdr, SLICE_LIT("NATS/1.0\r\n" DEAD_LETTER "Unchecked: true\r\n"));
     codec_out_put(&room->hdr, lines);
@@ -230,8 +235,8 @@ bool targets_allow_dead_letter(struct targets_check *c, slice hdr)
     snprintf(redrive, sizeof redrive, "$JS.API.CONSUMER.REDRIVE.%.*s.%.*s", (int)stream.len,
              (const char *)slice_ptr(stream), (int)consumer.len, (const char *)slice_ptr(consumer));
     c->permissions = c->principal->perms;
-    return targets_may_publish(c, "dead letter of", subject, false) &&
-           targets_may_publish(c, "dead letter for", slice_str(redrive), false);
+    return targets_user_may_publish_to(c, "dead letter of", subject, false) &&
+           targets_user_may_publish_to(c, "dead letter for", slice_str(redrive), false);
 }
 
 bool targets_allow_dead_letter_domain(struct targets_check *c, slice hdr)

@@ -25,8 +25,8 @@ static const struct call_row {
              {".STREAM.RESTORE.", TARGETS_CALL_RESTORE, TYPE("stream_restore")}};
 enum { READING_CALLS = 3 }; /* the number of rows at the start of the table that are gets and pulls */
 
-/* Returns the table's row for the API request with whose name the text begins, or NULL. */
-static const struct call_row *find_request_row(slice text, bool with_gets)
+/* Returns the row for the API request that `text` begins with, such as ".STREAM.CREATE.", or NULL. */
+static const struct call_row *find_api_call_table_row(slice text, bool with_gets)
 {
     if (!with_gets && !slice_starts(text, SLICE_LIT(".STREAM.")) &&
         (!slice_starts(text, SLICE_LIT(".CONSUMER.")) || slice_starts(text, SLICE_LIT(NEXT))))
@@ -38,31 +38,31 @@ static const struct call_row *find_request_row(slice text, bool with_gets)
     return NULL;
 }
 
-/* Returns the subject from the first API request name on, such as ".STREAM.CREATE.S", or an empty slice. */
+/* Returns the end of the subject if it names an API request, such as ".STREAM.CREATE.S", or else nothing. */
 static slice find_request_name(slice subject, bool with_gets)
 {
     if (subject.len == 0 || memchr(subject.ptr, 'E', subject.len) == NULL)
         return SLICE_EMPTY;
     for (size_t at = 1; at < subject.len; at++) {
-        if (subject.ptr[at] == '.' && find_request_row(slice_from(subject, at), with_gets) != NULL)
+        if (subject.ptr[at] == '.' && find_api_call_table_row(slice_from(subject, at), with_gets) != NULL)
             return slice_from(subject, at);
     }
     return SLICE_EMPTY;
 }
 
-/* An API request, with the subject on which the API receives it. */
+/* The JetStream API request that a subject leads to, as find_api_request reports it. */
 struct found {
-    slice call;             /* the end of its subject, such as ".STREAM.CREATE.S" */
-    struct codec_out *copy; /* holds `call` if it has passed an import; NULL: the caller needs no text */
+    slice call;             /* the subject's end as the API sees it, such as ".STREAM.CREATE.S" */
+    struct codec_out *copy; /* the buffer for an imported request's `call`; NULL: `call` is not needed */
     bool with_gets;         /* input: gets and pulls count as API requests too */
     bool is_imported, is_uncertain;
 };
 
-static bool is_checked_api_request(void *found, struct account *, slice subject)
+static bool record_subject_if_api_request(void *found, struct account *, slice subject)
 {
     struct found *f = found;
-    const slice call = api_guard_request_suffix(subject);
-    if (find_request_row(call, f->with_gets) == NULL)
+    const slice call = api_guard_strip_js_api_prefix(subject);
+    if (find_api_call_table_row(call, f->with_gets) == NULL)
         return false;
     if (f->copy != NULL) {
         codec_out_put(f->copy, call);
@@ -71,13 +71,13 @@ static bool is_checked_api_request(void *found, struct account *, slice subject)
     return true;
 }
 
-static bool goes_to_leaf(struct delivery *d, struct account *a, slice subject)
+static bool has_subscriber_on_leaf_node(struct delivery *d, struct account *a, slice subject)
 {
     bool found = false;
-    d->depth++; /* The match of the current message must stay valid. */
+    d->depth++; /* Keep the current message's sublist result valid. */
     const struct sublist_result *r = delivery_match(d, a, subject);
     for (uint32_t i = 0; !found && i < r->plain_count; i++)
-        found = delivery_is_beyond_leaf(r->plain[i]);
+        found = delivery_is_sub_on_leaf_node(r->plain[i]);
     d->depth--;
     return found;
 }
@@ -88,36 +88,36 @@ static bool find_api_request(struct delivery *d, struct account *a, slice subjec
 {
     const struct share *share = account_share(a);
     subject = reply_prefix_strip(subject);
-    const slice call = api_guard_request_suffix(subject);
-    if (call.len > 0 && find_request_row(call, f->with_gets) != NULL) {
+    const slice call = api_guard_strip_js_api_prefix(subject);
+    if (call.len > 0 && find_api_call_table_row(call, f->with_gets) != NULL) {
         f->call = call;
         return true;
     }
     f->is_imported = share != NULL && share_may_match_service_import(share, subject) &&
-                     api_guard_can_reach_goal_subject(d, a, subject, is_checked_api_request, f);
+                     api_guard_import_path_has_match(d, a, subject, record_subject_if_api_request, f);
     if (f->is_imported)
         return true;
     if (targets_is_jetstream_subject(subject) && (call.len > 0 || targets_is_server_reply_subject(subject)))
         return false;
     f->call = find_request_name(subject, f->with_gets);
     f->is_uncertain = true;
-    return f->call.len > 0 && goes_to_leaf(d, a, subject);
+    return f->call.len > 0 && has_subscriber_on_leaf_node(d, a, subject);
 }
 
-bool targets_leads_to_api_request(struct delivery *d, const struct principal *p, slice subject)
+bool targets_does_subject_reach_api(struct delivery *d, const struct principal *p, slice subject)
 {
     return find_api_request(d, p->account, subject, &(struct found){.with_gets = p->denies_reading});
 }
 
-/* Returns the subject without the call, or an empty slice if a mapping or import has renamed the call. */
-static slice prefix_of(slice subject, slice call)
+/* Returns the part of `subject` before the suffix `call`, or an empty slice if it does not end in `call`. */
+static slice api_prefix_of_subject(slice subject, slice call)
 {
     subject = reply_prefix_strip(subject);
     const size_t len = subject.len > call.len ? subject.len - call.len : 0;
     return slice_first(subject, slice_eq(slice_from(subject, len), call) ? len : 0);
 }
 
-bool targets_go_to_other_account(const struct share *share, slice subject)
+bool targets_is_imported_service(const struct share *share, slice subject)
 {
     for (size_t i = 0; share != NULL && i < share->service_count; i++) {
         const struct service_import *import = &share->services[i];
@@ -127,29 +127,29 @@ bool targets_go_to_other_account(const struct share *share, slice subject)
     return false;
 }
 
-/* The server that restores a backup checks its consumers against a record of the user's lists, and no import
- * carries that record. */
+/* A restore checks the backup's consumers against the user's permissions, which an import does not pass on.
+ * So by default only a stream admin may restore through an import. */
 static bool may_restore_through_import(struct targets_check *c, const struct targets_call *call,
                                        const struct message *m)
 {
     const bool is_unrecorded = call->is_uncertain
                                    ? memchr(slice_ptr(m->data), '{', m->data.len) != NULL
-                                   : targets_go_to_other_account(c->share, reply_prefix_strip(m->subject));
+                                   : targets_is_imported_service(c->share, reply_prefix_strip(m->subject));
     return c->targets != TARGETS_DEFAULT || !is_unrecorded || targets_user_is_stream_admin(c, call) ||
            targets_refuse(c, "request", m->subject,
                           "hardening.check_targets: the consumers of a backup cannot be checked through an "
                           "import, so it needs \"STREAM.RESTORE.*\" under the import's prefix in publish");
 }
 
-static bool judge(struct targets_check *c, const struct message *m, const struct found *f)
+static bool authorize_api_request(struct targets_check *c, const struct message *m, const struct found *f)
 {
-    const struct call_row *row = find_request_row(f->call, f->with_gets);
+    const struct call_row *row = find_api_call_table_row(f->call, f->with_gets);
     if (row == NULL)
         return targets_refuse(c, "request", m->subject, "its way to the JetStream API is too long");
-    const slice prefix = prefix_of(m->subject, f->call);
+    const slice prefix = api_prefix_of_subject(m->subject, f->call);
     /* Grants are written with the local API prefix, but apply in any domain that the user reaches. */
     struct targets_call call = {.kind = row->kind,
-                                .prefixes = {prefix, prefix_of(c->leaf_subject, f->call),
+                                .prefixes = {prefix, api_prefix_of_subject(c->leaf_subject, f->call),
                                              permissions_have_grants(c->permissions) ? API : SLICE_EMPTY},
                                 .is_local = !f->is_imported && slice_eq(prefix, API),
                                 .is_uncertain = f->is_uncertain};
@@ -160,8 +160,8 @@ static bool judge(struct targets_check *c, const struct message *m, const struct
            (call.kind != TARGETS_CALL_RESTORE || may_restore_through_import(c, &call, m));
 }
 
-/* The ack subject does not tell the prefix of the consumer's API, so the request counts as a local one. */
-static bool authorize_ack_next_as_pull(struct targets_check *c, const struct message *m, slice ack)
+/* An ack subject does not show the consumer's API prefix, so the pull is checked against "$JS.API". */
+static bool may_pull_via_ack_subject(struct targets_check *c, const struct message *m, slice ack)
 {
     enum { SHORT_ACK_TOKENS = 9 }; /* The long form has a domain and an account before the names. */
     struct targets_call call = {.kind = TARGETS_CALL_NEXT, .prefixes = {API}, .is_local = true};
@@ -172,23 +172,24 @@ static bool authorize_ack_next_as_pull(struct targets_check *c, const struct mes
     return c->delivery->host->judge_request(c, &call, m);
 }
 
-bool targets_allow_request(struct targets_check *c, const struct message *m)
+bool targets_is_api_request_allowed(struct targets_check *c, const struct message *m)
 {
     SCOPED_OUT copy = MUST_OUT;
     struct found f = {.copy = &copy, .with_gets = c->principal->denies_reading && c->leaf_subject.len == 0};
     const slice subject = reply_prefix_strip(m->subject);
     const bool allowed =
         m->reply.len > 0 && targets_ack_is_pull(m->data) && slice_starts(subject, SLICE_LIT("$JS.ACK."))
-            ? authorize_ack_next_as_pull(c, m, subject)
-            : !find_api_request(c->delivery, c->principal->account, m->subject, &f) || judge(c, m, &f);
+            ? may_pull_via_ack_subject(c, m, subject)
+            : !find_api_request(c->delivery, c->principal->account, m->subject, &f) ||
+                  authorize_api_request(c, m, &f);
     c->is_answerable = !allowed && m->reply.len > 0;
     return allowed;
 }
 
-/* Returns whether `holds` is true of PREFIX + `call`, for one of the request's prefixes. */
-static bool is_permitted_under_any_api_prefix(const struct targets_check *c,
-                                              const struct targets_call *request, slice call,
-                                              bool (*holds)(const struct permissions *, slice pattern))
+/* Returns whether `holds` allows the subject PREFIX + `call` for any API prefix in `request`. */
+static bool is_allowed_under_any_api_prefix(const struct targets_check *c, const struct targets_call *request,
+                                            slice call,
+                                            bool (*holds)(const struct permissions *, slice pattern))
 {
     bool allowed = false;
     for (size_t i = 0; !allowed && i < countof(request->prefixes); i++) {
@@ -199,31 +200,31 @@ static bool is_permitted_under_any_api_prefix(const struct targets_check *c,
     return allowed;
 }
 
-bool targets_may_call_api(const struct targets_check *c, const struct targets_call *request, slice call)
+bool targets_user_may_call_api(const struct targets_check *c, const struct targets_call *request, slice call)
 {
-    return is_permitted_under_any_api_prefix(c, request, call, permissions_publish_all);
+    return is_allowed_under_any_api_prefix(c, request, call, permissions_publish_all);
 }
 
-/* Deny entries that protect only some streams do not count, so the user still administers the others. */
+/* A deny entry for only some streams is ignored, because the user still administers the others. */
 static bool is_allowed_for_any_stream_name(const struct permissions *p, slice pattern)
 {
-    return permissions_publish_allow_covers(p, pattern) && permissions_publish_some(p, pattern);
+    return permissions_publish_allow_covers(p, pattern) && permissions_may_publish_within(p, pattern);
 }
 
 bool targets_user_is_stream_admin(const struct targets_check *c, const struct targets_call *call)
 {
-    return (is_permitted_under_any_api_prefix(c, call, SLICE_LIT(".STREAM.CREATE.*"),
-                                              is_allowed_for_any_stream_name) &&
-            is_permitted_under_any_api_prefix(c, call, SLICE_LIT(".STREAM.UPDATE.*"),
-                                              is_allowed_for_any_stream_name)) ||
+    return (is_allowed_under_any_api_prefix(c, call, SLICE_LIT(".STREAM.CREATE.*"),
+                                            is_allowed_for_any_stream_name) &&
+            is_allowed_under_any_api_prefix(c, call, SLICE_LIT(".STREAM.UPDATE.*"),
+                                            is_allowed_for_any_stream_name)) ||
            (call->kind == TARGETS_CALL_RESTORE &&
-            is_permitted_under_any_api_prefix(c, call, SLICE_LIT(".STREAM.RESTORE.*"),
-                                              is_allowed_for_any_stream_name));
+            is_allowed_under_any_api_prefix(c, call, SLICE_LIT(".STREAM.RESTORE.*"),
+                                            is_allowed_for_any_stream_name));
 }
 
 static bool is_pull(void *, struct account *, slice subject)
 {
-    return slice_starts(api_guard_request_suffix(subject), SLICE_LIT(NEXT));
+    return slice_starts(api_guard_strip_js_api_prefix(subject), SLICE_LIT(NEXT));
 }
 
 /* An ack can also request the next message. */
@@ -232,7 +233,7 @@ bool targets_is_pull(const struct targets_check *c, slice subject)
     struct account *a = c->principal->account;
     subject = reply_prefix_strip(subject);
     return slice_starts(subject, SLICE_LIT("$JS.ACK.")) ||
-           api_guard_can_reach_goal_subject(c->delivery, a, subject, is_pull, NULL) ||
+           api_guard_import_path_has_match(c->delivery, a, subject, is_pull, NULL) ||
            (memmem(subject.ptr, subject.len, NEXT, sizeof NEXT - 1) != NULL &&
-            goes_to_leaf(c->delivery, a, subject));
+            has_subscriber_on_leaf_node(c->delivery, a, subject));
 }

@@ -1,4 +1,4 @@
-/* The rules for one target: what the server may publish, deliver and read for a user. */
+/* Checks one target (targets.h): whether the server may publish, deliver or read on it for a user. */
 #include "account/mapping.h"
 #include "account/reply_prefix.h"
 #include "base/log.h"
@@ -36,7 +36,7 @@ bool targets_refuse(struct targets_check *c, const char *what, slice subject, co
 
 /* ---- publishing ---- */
 
-bool targets_may_publish(struct targets_check *c, const char *what, slice pattern, bool administers)
+bool targets_user_may_publish_to(struct targets_check *c, const char *what, slice pattern, bool administers)
 {
     if (pattern.len == 0)
         return true;
@@ -50,7 +50,7 @@ bool targets_may_publish(struct targets_check *c, const char *what, slice patter
            targets_refuse(c, what, pattern, TARGETS "it needs an entry in publish that covers it");
 }
 
-bool targets_may_empty_buckets(struct targets_check *c, const char *what, slice pattern)
+bool targets_may_write_whole_bucket(struct targets_check *c, const char *what, slice pattern)
 {
     char text[SUBJECT_MAX];
     struct codec_out all = codec_out_on(text, sizeof text);
@@ -63,7 +63,8 @@ bool targets_may_empty_buckets(struct targets_check *c, const char *what, slice 
         return true;
     codec_out_put(&all, slice_first(pattern, space.len + 1 + bucket.len));
     codec_out_put(&all, SLICE_LIT(".>"));
-    return targets_may_publish(c, what, codec_out_ok(&all) ? codec_out_slice(&all) : SLICE_LIT(">"), false);
+    return targets_user_may_publish_to(c, what, codec_out_ok(&all) ? codec_out_slice(&all) : SLICE_LIT(">"),
+                                       false);
 }
 
 static bool overlaps_api(slice pattern)
@@ -72,8 +73,8 @@ static bool overlaps_api(slice pattern)
            codec_subject_collide(pattern, SLICE_LIT("$JS.*.API.>"));
 }
 
-/* Returns whether a service import takes a subject of the pattern: any import, or only one of the API. */
-static bool is_imported(const struct share *share, slice pattern, bool of_api)
+/* Returns whether a service import overlaps the pattern. With `of_api`, only JetStream API imports count. */
+static bool overlaps_service_import(const struct share *share, slice pattern, bool of_api)
 {
     for (size_t i = 0; share != NULL && i < share->service_count; i++) {
         const struct service_import *import = &share->services[i];
@@ -84,15 +85,16 @@ static bool is_imported(const struct share *share, slice pattern, bool of_api)
     return false;
 }
 
-/* A bucket would obey the Nats-Rollup header of a stored message that is forwarded to it. The strict check
- * also keeps targets from the API, for the Go servers and earlier releases of a cluster. */
-bool targets_may_forward(struct targets_check *c, const char *what, slice pattern, bool administers)
+/* A forwarded message may have a Nats-Rollup header, so a user with grants must be allowed to write all of a
+ * KV or object bucket that the pattern touches. With TARGETS_STRICT, the pattern may not reach the JetStream
+ * API, because Go servers and earlier releases would execute the messages as requests. */
+bool targets_user_may_forward_to(struct targets_check *c, const char *what, slice pattern, bool administers)
 {
     return pattern.len == 0 ||
-           (targets_may_publish(c, what, pattern, administers) &&
-            targets_may_empty_buckets(c, "forwarding into", pattern) &&
+           (targets_user_may_publish_to(c, what, pattern, administers) &&
+            targets_may_write_whole_bucket(c, "forwarding into", pattern) &&
             (c->targets != TARGETS_STRICT ||
-             !(overlaps_api(pattern) || is_imported(c->share, pattern, true)) ||
+             !(overlaps_api(pattern) || overlaps_service_import(c->share, pattern, true)) ||
              targets_refuse(c, what, pattern, "hardening.check_targets keeps it from the JetStream API")));
 }
 
@@ -119,41 +121,43 @@ static bool may_subscribe(const struct targets_check *c, slice pattern, slice qu
 
 static bool is_own_inbox(const struct targets_check *c, slice pattern)
 {
-    const bool is_inbox = slice_starts(pattern, SLICE_LIT("_INBOX")) ||
-                          (permissions_name_reply(c->permissions, pattern) && !overlaps_api(pattern));
+    const bool is_inbox =
+        slice_starts(pattern, SLICE_LIT("_INBOX")) ||
+        (permissions_reply_subjects_cover(c->permissions, pattern) && !overlaps_api(pattern));
     return (is_inbox && may_subscribe(c, pattern, SLICE_EMPTY)) ||
            (c->leaf_subject.len > 0 && targets_is_server_reply_subject(pattern));
 }
 
-static bool was_checked_by_subscribers_cluster(const struct targets_check *c, const struct sub *s)
+static bool is_sub_in_senders_leaf_cluster(const struct targets_check *c, const struct sub *s)
 {
     return c->sender != NULL && delivery_is_sub_in_leaf_cluster(s, c->sender);
 }
 
-/* The checks of targets ignore subscribers with such a pattern. */
-static bool pattern_matches_every_inbox(slice pattern, slice subject)
+/* Such a subscription matches every reply subject. If it counted as a stream, all would be refused. */
+static bool is_catch_all_subscription(slice pattern, slice subject)
 {
     return slice_eq_str(pattern, ">") || (subject.ptr[0] == '_' && permissions_begins_with_wildcard(pattern));
 }
 
-/* Only subscribers that the catalog does not show are queried. */
+/* Returns the greatest verdict among the subject's plain subscribers, such as PEER_STREAM if one is a stream.
+ * Queries the peers whose streams the catalog does not list. */
 static enum peer_verdict query_peers_for_streams(const struct targets_check *c, slice subject,
                                                  bool knows_cluster)
 {
     struct delivery *d = c->delivery;
     enum peer_verdict verdict = PEER_CLIENTS;
-    d->depth++; /* The match of the current message must stay valid. */
+    d->depth++; /* The current message's sublist result must stay valid. */
     const struct sublist_result *r = delivery_match(d, c->principal->account, subject);
     for (uint32_t i = 0; verdict != PEER_STREAM && i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
-        if (pattern_matches_every_inbox(sub_subject(s), subject) || was_checked_by_subscribers_cluster(c, s))
+        if (is_catch_all_subscription(sub_subject(s), subject) || is_sub_in_senders_leaf_cluster(c, s))
             continue;
         enum peer_verdict one = delivery_kind(s) == DELIVERY_SERVICE ? PEER_UNKNOWN : PEER_CLIENTS;
         if (delivery_kind(s) >= DELIVERY_ROUTE) {
-            /* A gateway does not say which of its subscribers lie beyond a leaf connection. */
-            const bool is_in_catalog = knows_cluster && !delivery_is_beyond_leaf(s);
+            /* The catalog knows no streams beyond leaf links, and a gateway may hide one, so ask the peer. */
+            const bool is_in_catalog = knows_cluster && !delivery_is_sub_on_leaf_node(s);
             if (!is_in_catalog || ((const struct delivery_peer *)s->target)->kind == DELIVERY_GATEWAY)
-                one = peer_streams_check(d, c->principal->account, s, c->can_wait);
+                one = peer_streams_classify_sub(d, c->principal->account, s, c->can_wait);
             one = is_in_catalog && one == PEER_UNKNOWN ? PEER_CLIENTS : one;
         }
         verdict = one > verdict ? one : verdict;
@@ -162,21 +166,20 @@ static enum peer_verdict query_peers_for_streams(const struct targets_check *c, 
     return verdict;
 }
 
-/* Returns whether the subject has a subscriber that may be a stream which the catalog does not show. If all
- * of those lie beyond one leaf connection of this server, it sets *only to that. */
+/* Returns whether a subscriber of the subject may be a stream that is not in the catalog. If all of these
+ * subscribers lie beyond one leaf connection of this server, *only is set to that connection. */
 static bool may_reach_unknown_stream(const struct targets_check *c, slice subject, bool knows_cluster,
                                      const struct delivery_peer **only)
 {
     struct delivery *d = c->delivery;
     bool found = false;
-    d->depth++; /* The match of the current message must stay valid. */
+    d->depth++; /* The current message's sublist result must stay valid. */
     const struct sublist_result *r = delivery_match(d, c->principal->account, subject);
     for (uint32_t i = 0; i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
         const enum delivery_kind kind = delivery_kind(s);
-        if (pattern_matches_every_inbox(sub_subject(s), subject) ||
-            was_checked_by_subscribers_cluster(c, s) ||
-            !(delivery_is_beyond_leaf(s) || kind == DELIVERY_SERVICE ||
+        if (is_catch_all_subscription(sub_subject(s), subject) || is_sub_in_senders_leaf_cluster(c, s) ||
+            !(delivery_is_sub_on_leaf_node(s) || kind == DELIVERY_SERVICE ||
               (kind == DELIVERY_ROUTE && !knows_cluster)))
             continue;
         const struct delivery_peer *peer = kind == DELIVERY_LEAF ? (const void *)s->target : NULL;
@@ -187,13 +190,13 @@ static bool may_reach_unknown_stream(const struct targets_check *c, slice subjec
     return found;
 }
 
-static bool are_all_subs_local_or_via_peer(const struct targets_check *c, struct sub *const *subs,
-                                           uint32_t count, const struct delivery_peer *peer)
+static bool are_all_subs_clients_or_of_peer(const struct targets_check *c, struct sub *const *subs,
+                                            uint32_t count, const struct delivery_peer *peer)
 {
     bool are = true;
     for (uint32_t i = 0; are && i < count; i++)
         are = delivery_kind(subs[i]) <= DELIVERY_MQTT || (const void *)subs[i]->target == peer ||
-              was_checked_by_subscribers_cluster(c, subs[i]);
+              is_sub_in_senders_leaf_cluster(c, subs[i]);
     return are;
 }
 
@@ -203,9 +206,9 @@ static bool request_goes_only_to_peer(const struct targets_check *c, const struc
     d->depth++;
     const struct sublist_result *r = delivery_match(d, c->principal->account, c->subject);
     bool does = r->plain_count + r->group_count > 0 &&
-                are_all_subs_local_or_via_peer(c, r->plain, r->plain_count, peer);
+                are_all_subs_clients_or_of_peer(c, r->plain, r->plain_count, peer);
     for (uint32_t i = 0; does && i < r->group_count; i++)
-        does = are_all_subs_local_or_via_peer(c, r->groups[i].members, r->groups[i].count, peer);
+        does = are_all_subs_clients_or_of_peer(c, r->groups[i].members, r->groups[i].count, peer);
     d->depth--;
     return does && !atomic_load_explicit(&d->host->gateways_optimistic, memory_order_relaxed);
 }
@@ -221,8 +224,8 @@ static bool is_subject_safe_in_protocol_line(slice pattern)
 }
 
 /* Adds the target to those that the peer must check, and returns whether the peer will do so. */
-static bool delegate_target_check_to_peer(const struct targets_check *c, slice pattern,
-                                          const struct delivery_peer *peer)
+static bool refer_target_to_peer(const struct targets_check *c, slice pattern,
+                                 const struct delivery_peer *peer)
 {
     struct targets_referral *r = c->referral;
     if (r == NULL || peer == NULL || !peer->checks_referred || !request_goes_only_to_peer(c, peer))
@@ -242,38 +245,39 @@ static bool delegate_target_check_to_peer(const struct targets_check *c, slice p
 
 /* Returns a refusal text if a stream on another server may store the subject, or NULL. If that is unknown,
  * only JetStream requests are refused, so that a Go server's subscribers do not block ordinary replies. */
-static const char *describe_remote_capturing_stream(struct targets_check *c, slice pattern, bool by_jetstream,
-                                                    bool knows_cluster)
+static const char *check_no_remote_stream_captures(struct targets_check *c, slice pattern, bool by_jetstream,
+                                                   bool knows_cluster)
 {
     const struct delivery_peer *only = NULL;
     if (by_jetstream && may_reach_unknown_stream(c, pattern, knows_cluster, &only)) {
         if (!is_subject_safe_in_protocol_line(pattern))
             return "it is no subject";
-        if (delegate_target_check_to_peer(c, pattern, only))
+        if (refer_target_to_peer(c, pattern, only))
             return NULL;
     }
     const enum peer_verdict verdict = query_peers_for_streams(c, pattern, knows_cluster);
     c->must_wait |= verdict == PEER_PENDING && c->can_wait;
-    /* An MQTT client (no `referral`) has already waited for the peer, so PEER_PENDING passes. This is then
-     * the second check of a will or a released QoS 2 message, which a refusal would lose. */
+    /* For MQTT (`referral` is NULL), PEER_PENDING passes. It occurs only when a will or a released QoS 2
+     * message is checked a second time, and a refusal would then lose the message. */
     return verdict == PEER_STREAM || (verdict == PEER_PENDING && c->referral != NULL) ||
                    (by_jetstream && verdict != PEER_CLIENTS)
                ? "a stream on another server may capture it"
                : NULL;
 }
 
-/* Returns a text for the stream, mapping or import that would capture a message on the subject, or NULL. A
- * leaf node checks its own clients, so only the catalog counts for its user. */
+/* Returns a refusal text if a stream or service import would capture the subject, or NULL. For a message from
+ * a leaf node, which checks its own clients, this server queries other servers for their streams only if the
+ * leaf node has requested that in a referral. */
 static const char *describe_what_captures_subject(struct targets_check *c, slice pattern, bool by_jetstream)
 {
     struct delivery_host *h = c->delivery->host;
-    if (is_imported(c->share, pattern, false))
+    if (overlaps_service_import(c->share, pattern, false))
         return "a service import takes it";
     const enum delivery_capture capture = h->captures(h, c->principal->account->name, pattern);
     if (capture == DELIVERY_CAPTURED)
         return "a stream captures it";
     return !c->skips_peers && (c->leaf_subject.len == 0 || c->sender != NULL)
-               ? describe_remote_capturing_stream(c, pattern, by_jetstream, capture == DELIVERY_NOT_CAPTURED)
+               ? check_no_remote_stream_captures(c, pattern, by_jetstream, capture == DELIVERY_NOT_CAPTURED)
                : NULL;
 }
 
@@ -281,7 +285,8 @@ static bool may_receive_on(struct targets_check *c, const char *what, slice patt
                            bool by_jetstream, bool administers)
 {
     pattern = reply_prefix_strip(pattern);
-    if (pattern.len == 0 || is_own_inbox(c, pattern) || targets_may_forward(c, what, pattern, administers))
+    if (pattern.len == 0 || is_own_inbox(c, pattern) ||
+        targets_user_may_forward_to(c, what, pattern, administers))
         return true;
     if (!may_subscribe(c, pattern, queue))
         return permissions_find_deny(c->permissions, true, pattern, false).len == 0 &&
@@ -299,8 +304,8 @@ static bool may_receive_on(struct targets_check *c, const char *what, slice patt
                           taker);
 }
 
-bool targets_may_deliver(struct targets_check *c, const char *what, slice pattern, slice queue,
-                         bool administers)
+bool targets_user_may_deliver_to(struct targets_check *c, const char *what, slice pattern, slice queue,
+                                 bool administers)
 {
     return may_receive_on(c, what, pattern, queue, true, administers);
 }
@@ -332,7 +337,8 @@ static bool is_mapped(const struct share *share, slice pattern)
     return false;
 }
 
-/* An inbox needs no check: a user with a deny list can neither store inbox messages nor read stored ones. */
+/* For an _INBOX subject this returns true without looking for a stream that captures it, because a user with
+ * a deny list can neither store inbox messages nor read stored ones. */
 bool targets_reach_only_clients(struct targets_check *c, slice subject)
 {
     subject = reply_prefix_strip(subject);
@@ -342,7 +348,7 @@ bool targets_reach_only_clients(struct targets_check *c, slice subject)
             describe_what_captures_subject(c, subject, true) == NULL);
 }
 
-bool targets_allow_referral(struct targets_check *c, const struct origin *from, const struct message *m)
+bool targets_is_referral_allowed(struct targets_check *c, const struct origin *from, const struct message *m)
 {
     const char *taker = NULL;
     slice target = SLICE_EMPTY;
@@ -364,7 +370,8 @@ bool targets_allow_referral(struct targets_check *c, const struct origin *from, 
                           TARGETS "%s, so the requester needs an entry in publish or reply_subjects", taker);
 }
 
-/* Stores `text` + `wildcard` in the memo if all its subjects pass as replies, and returns whether they do. */
+/* Returns whether the user may use every reply subject that matches `text` followed by `wildcard`, which is
+ * '>', '*' or 0 for none. If so, it stores that pattern in the principal's reply_memo. */
 static bool cache_allowed_replies(struct targets_check *c, slice text, char wildcard, uint64_t stamp)
 {
     struct reply_memo memo = {.stamp = stamp, .len = (uint8_t)text.len, .wildcard = wildcard};
@@ -375,9 +382,9 @@ static bool cache_allowed_replies(struct targets_check *c, slice text, char wild
     const slice pattern = slice_make(memo.text, text.len + (wildcard != 0));
     memo.is_own_inbox =
         c->targets == TARGETS_UNCHECKED || is_own_inbox(c, pattern) ||
-        (!permissions_have_grants(c->permissions) && targets_may_forward(c, "", pattern, false));
+        (!permissions_have_grants(c->permissions) && targets_user_may_forward_to(c, "", pattern, false));
     if ((!memo.is_own_inbox && !may_receive_on(c, "", pattern, SLICE_EMPTY, false, false)) ||
-        is_mapped(c->share, pattern) || is_imported(c->share, pattern, false))
+        is_mapped(c->share, pattern) || overlaps_service_import(c->share, pattern, false))
         return false;
     struct principal *p = c->principal;
     struct delivery_host *h = c->delivery->host;
@@ -394,15 +401,15 @@ static bool cache_allowed_replies(struct targets_check *c, slice text, char wild
 
 /* Caches the widest allowed pattern around a reply subject, because a client's next reply subjects differ
  * only at the end. */
-static void remember(struct targets_check *c, slice reply)
+static void cache_widest_reply_pattern(struct targets_check *c, slice reply)
 {
     /* Users with grants may pull only to their own inboxes, so no other reply subject is cached for them. */
     const bool needs_inbox = permissions_have_grants(c->permissions);
     if (c->skips_memo || c->share == NULL || reply.ptr[0] == '$' || permissions_reserved_reply(reply) ||
         !codec_subject_is_literal(reply) || (needs_inbox && !is_own_inbox(c, reply)) ||
-        targets_reply_cache_has(c->delivery, c->principal->reply_memo, c->share, reply))
+        targets_reply_memo_covers(c->delivery, c->principal->reply_memo, c->share, reply))
         return;
-    const uint64_t stamp = targets_reply_cache_generation(c->delivery, c->share);
+    const uint64_t stamp = targets_reply_memo_generation(c->delivery, c->share);
     size_t end = 0, tokens = 0;
     for (size_t i = 0; i < reply.len; i++) {
         if (reply.ptr[i] != '.')
@@ -413,11 +420,12 @@ static void remember(struct targets_check *c, slice reply)
             return;
     }
     if (end == 0 || needs_inbox || !cache_allowed_replies(c, slice_first(reply, end), '*', stamp))
-        (void)cache_allowed_replies(c, reply, 0, stamp); /* A failure costs one more check. */
+        (void)cache_allowed_replies(c, reply, 0, stamp); /* An uncached reply subject is checked again. */
 }
 
-/* Returns whether the user forwards a received reply subject: one that it may respond to, or an inbox. */
-static bool is_forwarded_reply(struct targets_check *c, slice reply, bool by_jetstream)
+/* Returns whether `reply` is the message's own subject, or the reply subject of a request that the user has
+ * received. */
+static bool is_reply_own_or_received_subject(struct targets_check *c, slice reply, bool by_jetstream)
 {
     struct outbox *o = &c->conn->out;
     const int64_t now = c->conn->loop->now;
@@ -428,16 +436,16 @@ static bool is_forwarded_reply(struct targets_check *c, slice reply, bool by_jet
             principal_may_forward_reply_subject(c->principal, o, reply, now, c->is_last));
 }
 
-bool targets_may_reply_on(struct targets_check *c, slice reply, bool by_jetstream)
+bool targets_user_may_use_reply_subject(struct targets_check *c, slice reply, bool by_jetstream)
 {
     if (reply.len == 0)
         return true;
     if (c->targets != TARGETS_UNCHECKED) {
         if (c->targets == TARGETS_DEFAULT && !is_own_inbox(c, reply) &&
-            is_forwarded_reply(c, reply, by_jetstream))
+            is_reply_own_or_received_subject(c, reply, by_jetstream))
             return true;
         const struct reply_memo *k = c->principal->reply_memo;
-        if (!by_jetstream && targets_reply_cache_has(c->delivery, k, c->share, reply) &&
+        if (!by_jetstream && targets_reply_memo_covers(c->delivery, k, c->share, reply) &&
             (c->skips_peers || query_peers_for_streams(
                                    c, reply, (k->unknown_links & 1u << DELIVERY_ROUTE) == 0) <= PEER_UNKNOWN))
             return true;
@@ -450,7 +458,7 @@ bool targets_may_reply_on(struct targets_check *c, slice reply, bool by_jetstrea
     }
     const bool skips_peers = c->skips_peers;
     c->skips_peers = true;
-    remember(c, reply);
+    cache_widest_reply_pattern(c, reply);
     c->skips_peers = skips_peers;
     return true;
 }
@@ -464,7 +472,7 @@ bool targets_deny_list_allows(struct targets_check *c, const char *what, slice p
     if (deny.len > 0)
         return targets_refuse(c, what, pattern, READS "subscribe has the deny entry \"%.*s\"",
                               LOG_SLICE(deny));
-    return !permissions_deny_application_subjects(p) || !permissions_overlap_reply_subjects(p, pattern) ||
+    return !permissions_have_deny_for_user_data(p) || !permissions_has_reply_rule_for(p, pattern) ||
            targets_refuse(c, what, pattern,
                           READS "a user with deny entries may not store its reply_subjects");
 }
@@ -475,8 +483,8 @@ static bool may_subscribe_to_all(const struct permissions *p, slice pattern)
            !permissions_needs_filter(p, pattern, SLICE_EMPTY);
 }
 
-/* Returns whether the pattern takes replies that the user may not read. Libraries put a random token after
- * the prefix of an inbox, so a leading wildcard reaches them only if another wildcard follows. */
+/* Returns whether the pattern matches inboxes that the user may not read. Libraries put a random token after
+ * the inbox prefix, so a leading wildcard matches inboxes only if another wildcard follows. */
 static bool matches_other_users_inboxes(const struct targets_check *c, slice pattern)
 {
     char text[SUBJECT_MAX];
@@ -494,8 +502,8 @@ static bool matches_other_users_inboxes(const struct targets_check *c, slice pat
            !may_subscribe(c, codec_out_slice(&inboxes), SLICE_EMPTY);
 }
 
-bool targets_may_read(struct targets_check *c, const char *what, slice pattern, bool renames,
-                      bool administers)
+bool targets_user_may_copy_from(struct targets_check *c, const char *what, slice pattern, bool renames,
+                                bool administers)
 {
     const struct permissions *p = c->permissions;
     if (matches_other_users_inboxes(c, pattern))

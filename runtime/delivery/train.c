@@ -23,11 +23,11 @@ bool delivery_train_allows_headers(struct account *a, slice hdr)
            !msg_trace_may_be_requested(hdr, share != NULL && share->trace_dest.len > 0);
 }
 
-static bool takes_trains(const struct sub *sub)
+static bool sub_accepts_trains(const struct sub *sub)
 {
     if (delivery_kind(sub) >= DELIVERY_ROUTE) {
-        /* A proxy peer (import_stream.h) takes no trains, because another receiver writes to the same
-         * connection. */
+        /* A peer with `behind` set stands for a leaf connection that also gets messages directly
+         * (import_stream.h). Two trains to one connection could reorder its messages. */
         const struct delivery_peer *peer = (const struct delivery_peer *)sub->target;
         return !sub_has_queue(sub) && peer->behind == NULL && !peer->answers;
     }
@@ -41,22 +41,22 @@ static bool takes_trains(const struct sub *sub)
     return service->takes_trains != NULL && service->takes_trains(service);
 }
 
-/* Adds the subscriptions' receivers to `seen`. Returns false if one takes no trains, or is there already. */
-static bool add_targets(struct receivers *seen, struct sub *const *subs, uint32_t count)
+/* Adds the subscriptions' receivers to `seen`. Returns false if one accepts no trains or occurs twice. */
+static bool add_train_receivers(struct receivers *seen, struct sub *const *subs, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         const void *target = subs[i]->target;
         size_t at = (size_t)((uintptr_t)target * UINT64_C(0x9e3779b97f4a7c15) >> 40) & seen->mask;
         while (seen->slots[at] != NULL && seen->slots[at] != target)
             at = (at + 1) & seen->mask;
-        if (!takes_trains(subs[i]) || seen->slots[at] != NULL)
+        if (!sub_accepts_trains(subs[i]) || seen->slots[at] != NULL)
             return false;
         seen->slots[at] = target;
     }
     return true;
 }
 
-static bool all_take_trains(const struct sublist_result *r)
+static bool all_subs_accept_trains(const struct sublist_result *r)
 {
     size_t count = r->plain_count, size = 2;
     for (uint32_t i = 0; i < r->group_count; i++)
@@ -68,16 +68,16 @@ static bool all_take_trains(const struct sublist_result *r)
     struct receivers seen;
     seen.mask = size - 1;
     memset(seen.slots, 0, size * sizeof seen.slots[0]);
-    bool possible = add_targets(&seen, r->plain, r->plain_count);
+    bool possible = add_train_receivers(&seen, r->plain, r->plain_count);
     for (uint32_t i = 0; i < r->group_count && possible; i++)
-        possible = add_targets(&seen, r->groups[i].members, r->groups[i].count);
+        possible = add_train_receivers(&seen, r->groups[i].members, r->groups[i].count);
     return possible;
 }
 
-/* Returns whether a train is possible for this origin. A gateway's message without subscribers needs the
- * single path, which may send a no-interest notice. So does a leaf cluster's message that could return to
- * that cluster over a route. */
-static bool suits_origin(const struct origin *from, const struct sublist_result *r)
+/* Returns whether a train is possible for this origin. A gateway's messages without subscribers are published
+ * one by one, because that path sends the no-interest reply. So are a leaf cluster's messages that could
+ * return to that cluster over a route. */
+static bool origin_allows_train(const struct origin *from, const struct sublist_result *r)
 {
     for (uint32_t i = 0; from->cluster.len > 0 && i < r->plain_count; i++) {
         if (r->plain[i]->flags & DELIVERY_SUB_LEAF_ORIGIN)
@@ -101,7 +101,7 @@ enum train_scope delivery_train_begin(struct delivery *d, const struct origin *f
     bool by_patterns = sublist_match_pattern_only(a->sublist, subject, d->scratch, r);
     if (!by_patterns)
         delivery_match(d, a, subject);
-    if (!all_take_trains(r) || !suits_origin(from, r))
+    if (!all_subs_accept_trains(r) || !origin_allows_train(from, r))
         return TRAIN_IMPOSSIBLE;
     return by_patterns ? TRAIN_MANY_SUBJECTS : TRAIN_ONE_SUBJECT;
 }
@@ -124,7 +124,7 @@ static size_t forward(struct delivery *d, struct origin *from, struct delivery_p
                       : 0;
     if (sent > 0)
         return sent;
-    struct message m = message_of_train(train, 0);
+    struct message m = message_train_at(train, 0);
     return delivery_send(d, from, d->account, to, &m);
 }
 
@@ -143,7 +143,7 @@ static size_t offer(struct delivery *d, struct origin *from, struct sub *sub, st
     struct delivery_service *service = (struct delivery_service *)sub->target;
     d->served = sub;
     if (service->take_train == NULL) {
-        struct message m = message_of_train(train, 0);
+        struct message m = message_train_at(train, 0);
         return service->take(service, d, from, &m) == DELIVERY_YES;
     }
     service->take_train(service, d, from, train);

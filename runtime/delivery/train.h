@@ -19,7 +19,7 @@ enum {
     TRAIN_RECEIVERS_MAX = 1024
 };
 
-/* Decides when the reader of a connection tries a train. It starts each read with TRAIN_TRIES_INIT. */
+/* Decides when a connection's parser next tries to form a train. Each read starts with TRAIN_TRIES_INIT. */
 struct train_tries {
     size_t singles; /* messages since the last try; the reader counts them */
     size_t due_at;
@@ -27,12 +27,13 @@ struct train_tries {
 enum { TRAIN_AFTER = 2, TRAIN_WORTHWHILE = 4 }; /* messages */
 #define TRAIN_TRIES_INIT ((struct train_tries){.due_at = TRAIN_AFTER})
 
-static inline bool train_should_try_now(const struct train_tries *t)
+static inline bool train_is_attempt_due(const struct train_tries *t)
 {
     return t->singles >= t->due_at;
 }
 
-/* Records the length of a train. After a short one, the next try waits for four times as many messages. */
+/* Records the length of a train. After a short one, the parser handles about four times as many messages one
+ * by one as last time, before it tries to form another train. */
 static inline void train_record_attempt(struct train_tries *t, size_t length)
 {
     *t = (struct train_tries){.due_at = length >= TRAIN_WORTHWHILE ? 0 : 4 * t->due_at + TRAIN_AFTER};
@@ -43,10 +44,11 @@ bool delivery_train_allows_headers(struct account *, slice hdr);
 
 enum train_scope { TRAIN_IMPOSSIBLE, TRAIN_ONE_SUBJECT, TRAIN_MANY_SUBJECTS };
 
-/* Matches the subject of a train's first message. No other match or publish may come between these calls. */
+/* Matches the subject of a train's first message. Match or publish nothing else until the train is sent. */
 enum train_scope delivery_train_begin(struct delivery *, const struct origin *, struct account *,
                                       slice subject);
-/* After TRAIN_MANY_SUBJECTS: returns whether a message with another subject may join the train. */
+/* Returns whether a message with another subject may join the train. Call it only if delivery_train_begin has
+ * returned TRAIN_MANY_SUBJECTS. */
 bool delivery_train_may_add_subject(const struct delivery *, const struct origin *, const struct account *,
                                     slice subject);
 /* Delivers the train. Bit i of the result is set if message i found a receiver. */

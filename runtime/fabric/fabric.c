@@ -84,7 +84,7 @@ static void add_account(struct fabric *f, struct account *a)
 }
 
 /* Starts leaf node tracking for an account that existed before leaf nodes were configured. */
-static void watch_for_leafs(struct account_link *link)
+static void track_leaf_interest(struct account_link *link)
 {
     if (link->fabric->leafs == NULL || link->leafs != NULL)
         return;
@@ -110,7 +110,7 @@ void fabric_accounts_changed(struct fabric *f)
         struct account *a = accounts_at(t, i);
         struct account_link *link = atomic_load(&a->link);
         if (link != NULL)
-            watch_for_leafs(link);
+            track_leaf_interest(link);
         else
             add_account(f, a);
     }
@@ -198,7 +198,7 @@ struct fabric *fabric_new(const struct fabric_options *o)
     atomic_init(&f->next_rid, 1);
     make_cluster_name(f);
     f->listener = net_listener_new(o->params.loops, &handler, f);
-    net_listener_set_guard(f->listener, o->params.guard);
+    net_listener_set_accept_guard(f->listener, o->params.guard);
     atomic_init(&f->permissions, route_permissions_new(o->import, o->export));
     fabric_set_login(f, &o->login);
     fabric_set_address(f, o->info.host, o->info.port, o->advertised);

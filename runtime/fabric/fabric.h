@@ -107,10 +107,10 @@ void fabric_renew_routes(struct fabric *);
 /* [first loop] Announces lame duck mode to each server, so that it stops directing clients here. */
 void fabric_lame_duck(struct fabric *);
 
-/* [any loop, online] Returns whether all messages have arrived that the midge servers on the account's routes
- * sent before they learned this server's interest as of the monotonic time `since`. Otherwise it sends PINGs
- * to find out. */
-bool fabric_routes_are_drained(const struct account *, int64_t since, struct touched *);
+/* [any loop, online] Returns whether every midge server on the account's routes has answered a PING sent
+ * after the monotonic time `since`. All messages that they sent before have then arrived. If not, it sends
+ * PINGs, so that a later call can return true. */
+bool fabric_routes_answered_ping(const struct account *, int64_t since, struct touched *);
 
 /* [any] Returns the route listen port, or 0 if there is none. */
 int fabric_port(const struct fabric *);

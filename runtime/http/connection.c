@@ -1,4 +1,5 @@
-/* Reads the requests of one HTTP client, logs it in, and hands its socket back when it ends. */
+/* Reads the POST requests of one HTTP client and logs it in. At a request with another method or other
+ * credentials, it hands the socket back to the WebSocket listener, which handles that request. */
 #include "base/duration.h"
 #include "base/must.h"
 #include "http/http_private.h"
@@ -8,11 +9,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Longer than the 600 seconds after which load balancers drop an idle connection, so that they send no
- * request into one that the server is closing. */
+/* The idle timeout. It exceeds the 600 seconds after which load balancers drop an idle connection, so that
+ * they never send a request on a connection that the server is closing. */
 #define IDLE_NS  (660 * NS_PER_SECOND)
 #define PROBE_NS (NS_PER_SECOND / 2)
-/* A connection keeps the buffer of a message up to this size for the next one. */
+/* A message buffer up to this size is reused for the connection's next request. */
 #define KEPT_BYTES 4096
 
 static const struct websocket_upgrade_config *config_of(const struct client *c)
@@ -22,7 +23,7 @@ static const struct websocket_upgrade_config *config_of(const struct client *c)
 
 /* ---- the end of a request ---- */
 
-static void on_deadline(void *client)
+static void on_read_timeout(void *client)
 {
     struct client *c = client;
     if (http_of(c)->phase == HTTP_IDLE)
@@ -32,21 +33,21 @@ static void on_deadline(void *client)
                     "the request did not arrive within websocket.handshake_timeout");
 }
 
-static void set_deadline(struct client *c, int64_t after)
+static void arm_read_timeout(struct client *c, int64_t after)
 {
-    net_arm(c->conn.loop, &http_of(c)->timer, c->conn.loop->now + after, on_deadline, c);
+    net_arm(c->conn.loop, &http_of(c)->timer, c->conn.loop->now + after, on_read_timeout, c);
 }
 
 static void begin_request(struct client *c)
 {
     const int64_t timeout = config_of(c)->timeout;
     http_of(c)->phase = HTTP_HEAD;
-    set_deadline(c, timeout > 0 ? timeout : WEBSOCKET_UPGRADE_TIMEOUT_NS);
+    arm_read_timeout(c, timeout > 0 ? timeout : WEBSOCKET_UPGRADE_TIMEOUT_NS);
 }
 
 /* The connection closes after an incomplete request, because the start of the next is unknown. It also closes
  * between requests if the server is about to stop, so that the sender goes to another server. */
-static bool must_close(const struct client *c)
+static bool must_close_after_response(const struct client *c)
 {
     const struct http *h = http_of(c);
     return h->phase != HTTP_WAITING || !h->request.keeps_alive || client_is_retiring(c) ||
@@ -68,16 +69,16 @@ static void end_request(struct client *c, bool closes)
         free(h->message.ptr);
         h->message = (struct codec_out){.grow = array_grow_out};
     }
-    set_deadline(c, IDLE_NS);
+    arm_read_timeout(c, IDLE_NS);
     if (h->has_parked) {
         h->has_parked = false;
         net_conn_resume(&c->conn);
     }
 }
 
-void http_answer(struct client *c, struct http_response r)
+void http_send_response(struct client *c, struct http_response r)
 {
-    r.closes |= must_close(c);
+    r.closes |= must_close_after_response(c);
     http_write_response(c, &r);
     end_request(c, r.closes);
 }
@@ -89,7 +90,7 @@ void http_refuse(struct client *c, struct http_response r, const char *format, .
     va_start(args, format);
     vsnprintf(cause, sizeof cause, format, args);
     va_end(args);
-    r.closes |= must_close(c);
+    r.closes |= must_close_after_response(c);
     client_log(c, LOG_DBG, "HTTP request failed with %d: %s", r.status, cause);
     http_write_error(c, r, cause);
     end_request(c, r.closes);
@@ -97,18 +98,19 @@ void http_refuse(struct client *c, struct http_response r, const char *format, .
 
 /* ---- senders that may have gone ---- */
 
-/* A sender that has closed its socket looks like one that has only shut down its side, and a parked
- * connection sees no reset. Only a write tells them apart, so the response begins early, byte by byte. */
+/* While reading is paused, the server notices no TCP reset, and an EOF may mean only that the sender has shut
+ * down writing. Only a write reveals a closed socket, so this timer sends the response's first bytes early.
+ */
 static void probe_for_closed_sender(void *client)
 {
     struct client *c = client;
     if (c->conn.write_error != 0)
         client_close(c, CLOSE_WRITE);
-    else if (http_write_probe(c))
+    else if (http_probe_peer_with_next_byte(c))
         net_arm(c->conn.loop, &http_of(c)->probe, c->conn.loop->now + PROBE_NS, probe_for_closed_sender, c);
 }
 
-static void park_until_response(struct client *c)
+static void pause_until_response(struct client *c)
 {
     struct http *h = http_of(c);
     if (h->has_parked)
@@ -118,20 +120,20 @@ static void park_until_response(struct client *c)
     net_arm(c->conn.loop, &h->probe, c->conn.loop->now + PROBE_NS, probe_for_closed_sender, c);
 }
 
-/* A request that still waits for its rate limit is dropped when its sender's input ends. */
+/* Returns true if a complete request awaits its response, unless the rate limit still delays it. */
 static bool stays_open_after_eof(struct client *c)
 {
     struct http *h = http_of(c);
     if (h->phase != HTTP_WAITING || !h->was_charged)
         return false;
     h->request.keeps_alive = false;
-    park_until_response(c);
+    pause_until_response(c);
     return true;
 }
 
 /* ---- reading ---- */
 
-static void return_to_listener(struct client *c, slice unread)
+static void hand_socket_back_to_listener(struct client *c, slice unread)
 {
     http_of(c)->phase = HTTP_IDLE;
     http_of(c)->unread = unread;
@@ -157,7 +159,7 @@ static void log_in(struct client *c, slice authorization)
     free(room);
 }
 
-/* The comparison takes constant time, because a proxy may send other people's guesses here. */
+/* Compares in constant time, because a proxy may send an attacker's requests on this same connection. */
 static bool has_same_credentials(const struct http *h, slice authorization)
 {
     return h->authorization_len == authorization.len &&
@@ -165,7 +167,7 @@ static bool has_same_credentials(const struct http *h, slice authorization)
 }
 
 /* Returns whether the message can grow by `more` bytes. Otherwise it refuses the request. */
-static bool has_room(struct client *c, uint64_t more)
+static bool accept_size_or_refuse_request(struct client *c, uint64_t more)
 {
     const struct http *h = http_of(c);
     const uint64_t size = h->message.len - h->request.subject_len, most = client_max_payload(c);
@@ -177,7 +179,7 @@ static bool has_room(struct client *c, uint64_t more)
     return !c->conn.closing;
 }
 
-/* Consumes the head if the body can follow. A head that waits for the login is read again after it. */
+/* Parses the request head, and consumes it unless it waits for a login, after which it is parsed again. */
 static void read_head(struct client *c, slice *in)
 {
     struct http *h = http_of(c);
@@ -194,17 +196,18 @@ static void read_head(struct client *c, slice *in)
     h->message.len = 0;
     h->request = http_request_read(&h->parser, slice_first(*in, len), &rules, &h->message);
     if (!r->is_post || (h->authorization != NULL && !has_same_credentials(h, r->authorization)))
-        return_to_listener(c, *in);
+        hand_socket_back_to_listener(c, *in);
     else if (r->refusal != 0 && codec_out_ok(&h->message))
         http_refuse(c, (struct http_response){.status = r->refusal}, "%s", r->cause);
-    else if (h->authorization == NULL && has_room(c, 0))
+    else if (h->authorization == NULL && accept_size_or_refuse_request(c, 0))
         log_in(c, r->authorization);
     if (c->conn.closing || c->conn.parked > 0)
         return;
-    http_headers_end(&r->headers, client_account(c)->name, slice_str(c->stamp != NULL ? c->stamp : h->user),
-                     r->subject_len, &h->message);
+    http_headers_add_id_and_finish(&r->headers, client_account(c)->name,
+                                   slice_str(c->stamp != NULL ? c->stamp : h->user), r->subject_len,
+                                   &h->message);
     r->hdr_len = h->message.len - r->subject_len;
-    if (!has_room(c, r->length))
+    if (!accept_size_or_refuse_request(c, r->length))
         return;
     *in = slice_from(*in, len);
     h->phase = HTTP_BODY;
@@ -220,7 +223,7 @@ static void read_body(struct client *c, slice *in)
     while ((rc = codec_http_next(&h->parser, in, &e)) == CODEC_EVENT && e.kind != CODEC_HTTP_DONE) {
         if (e.kind != CODEC_HTTP_DATA)
             continue;
-        if (!has_room(c, e.data.len))
+        if (!accept_size_or_refuse_request(c, e.data.len))
             return;
         codec_out_put(&h->message, e.data);
     }
@@ -228,9 +231,9 @@ static void read_body(struct client *c, slice *in)
         http_refuse(c, (struct http_response){.status = 400}, "%s", codec_http_error_text(e.error.kind));
     } else if (rc != CODEC_EVENT && in->len > WEBSOCKET_HEAD_MAX) {
         http_refuse(c, (struct http_response){.status = 400}, "a line between the chunks is too long");
-    } else if (rc == CODEC_EVENT && has_room(c, 0)) {
+    } else if (rc == CODEC_EVENT && accept_size_or_refuse_request(c, 0)) {
         h->phase = HTTP_WAITING;
-        http_publish_request(c);
+        http_begin_publishing_request(c);
     }
 }
 
@@ -256,13 +259,13 @@ static size_t on_bytes(struct client *c, slice all)
             read_head(c, &in);
         if (h->phase == HTTP_BODY)
             read_body(c, &in);
-        /* Closing the connection has freed the input. */
+        /* If the connection is closing, `in` points to freed memory. */
         if (h->phase == HTTP_HEAD || h->phase == HTTP_BODY || c->conn.closing)
             break;
         in = skip_line_breaks(h, in);
     }
     if (h->phase == HTTP_WAITING && in.len > 0)
-        park_until_response(c);
+        pause_until_response(c);
     /* A body that is still arriving counts toward the memory budget. */
     net_conn_sink(&c->conn, NULL, h->phase == HTTP_BODY ? h->message.len : 0);
     return all.len - in.len;
@@ -286,8 +289,8 @@ static void on_error(struct client *c, slice text)
     snprintf(http_of(c)->error, sizeof http_of(c)->error, "%.*s", LOG_SLICE(text));
 }
 
-/* Returns the status for a request that is open when the client closes, or 0 if nobody would read it. */
-static int status_of_close(enum close_reason why)
+/* Returns the HTTP status for a request that this close interrupts, or 0 if the sender is gone. */
+static int http_status_for_close(enum close_reason why)
 {
     switch (why) {
     case CLOSE_CLIENT:
@@ -313,11 +316,11 @@ static int status_of_close(enum close_reason why)
 static void last_words(struct client *c, enum close_reason why)
 {
     struct http *h = http_of(c);
-    const int status = h->phase == HTTP_IDLE ? 0 : status_of_close(why);
+    const int status = h->phase == HTTP_IDLE ? 0 : http_status_for_close(why);
     net_disarm(c->conn.loop, &h->timer);
     net_disarm(c->conn.loop, &h->probe);
     if (status != 0) {
-        /* The outcome of a message that waits for its reply is unknown, so its sender must retry. */
+        /* A message that still awaits its PubAck or reply may be lost, so 503 makes the sender retry. */
         const struct http_response r = {.status = h->phase == HTTP_WAITING ? 503 : status, .closes = true};
         http_write_error(c, r, h->error[0] != '\0' ? h->error : close_reason_text(why));
         h->has_unread_input = h->phase != HTTP_WAITING;
@@ -374,6 +377,6 @@ void http_accept(struct client_host *host, const struct websocket_upgrade_host *
     c->origin.unrequested = true;
     begin_request(c);
     if (r->is_late)
-        set_deadline(c, 0);
+        arm_read_timeout(c, 0);
     client_begin_upgraded(c);
 }

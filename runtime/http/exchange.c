@@ -16,13 +16,13 @@
 
 /* The time between attempts to publish a message that has had no receiver. */
 #define RETRY_NS (NS_PER_SECOND / 20)
-/* The time within which this server learns of a stream that was just created elsewhere. */
+/* How long this server may take to learn of a stream that was just created on another server. */
 #define SPREAD_NS (NS_PER_SECOND / 4)
 
 enum { INBOX_RANDOM = 15, INBOX_TOKEN = INBOX_RANDOM / 3 * 4, INBOX_MESSAGES = 64 };
 #define NUMBER_ROOM sizeof "18446744073709551615"
 
-/* The server owns the subscription, so a sender needs no permission to subscribe for its PubAck. */
+/* The subscription for replies. The server owns it, so a sender needs no subscribe permission. */
 struct http_inbox {
     struct internal_sub box; /* must be first */
     struct client *client;
@@ -46,7 +46,7 @@ static slice subject_of(const struct http *h)
     return slice_make(h->message.ptr, h->request.subject_len);
 }
 
-static int64_t deadline_of(const struct http *h)
+static int64_t response_deadline(const struct http *h)
 {
     return h->began + h->request.timeout;
 }
@@ -61,19 +61,19 @@ static bool is_subject_stored_by_stream(void *delivery, struct account *a, slice
     return host->captures(host, a->name, subject) == DELIVERY_CAPTURED;
 }
 
-static bool knows_all_streams(const struct client *c)
+static bool does_catalog_list_all_streams(const struct client *c)
 {
     const struct delivery_host *host = c->host->delivery;
     const enum websocket_peers peers = client_settings(c->host)->upgrade->peers;
     struct catalog *catalog = atomic_load(&host->catalog);
     if (peers == WEBSOCKET_NO_PEERS)
-        return catalog == NULL || !catalog_has_unrecovered_streams(catalog);
+        return catalog == NULL || !catalog_has_unopened_streams(catalog);
     return peers == WEBSOCKET_CLUSTER_PEERS && catalog != NULL && host->catalog_is_current != NULL &&
            atomic_load(host->catalog_is_current);
 }
 
-/* Returns the time until which a message waits for a stream that this server does not know. A member without
- * a meta leader, as after its start, may still learn of one. */
+/* Returns until when a message for an unknown stream is retried. There is no limit while the catalog is not
+ * current, as on a server that has just started and has no meta leader yet. */
 static int64_t unknown_stream_deadline(const struct client *c)
 {
     const atomic_bool *is_current = c->host->delivery->catalog_is_current;
@@ -81,11 +81,11 @@ static int64_t unknown_stream_deadline(const struct client *c)
 }
 
 /* Schedules another publish of a message without a receiver. Returns false if that would be after `until`. */
-static bool retries(struct client *c, int64_t until)
+static bool schedule_retry(struct client *c, int64_t until)
 {
     struct http *h = http_of(c);
     const int64_t next = c->conn.loop->now + RETRY_NS;
-    if (next > until || next > deadline_of(h))
+    if (next > until || next > response_deadline(h))
         return false;
     net_arm(c->conn.loop, &h->timer, next, attempt, c);
     return true;
@@ -94,7 +94,8 @@ static bool retries(struct client *c, int64_t until)
 static void retry_or_respond_no_stream(struct client *c)
 {
     const struct http *h = http_of(c);
-    if (client_settings(c->host)->upgrade->peers == WEBSOCKET_NO_PEERS || !retries(c, h->began + SPREAD_NS))
+    if (client_settings(c->host)->upgrade->peers == WEBSOCKET_NO_PEERS ||
+        !schedule_retry(c, h->began + SPREAD_NS))
         http_refuse(c, (struct http_response){.status = 404},
                     "no stream takes the subject \"%.*s\"; ?mode=publish needs none",
                     LOG_SLICE(subject_of(h)));
@@ -107,10 +108,10 @@ static void on_no_responders(struct client *c, bool may_repeat)
     const struct http_response unavailable = {.status = 503};
     if (h->request.mode == HTTP_REQUEST)
         http_refuse(c, unavailable, "no service responds on \"%.*s\"", LOG_SLICE(subject_of(h)));
-    else if (h->has_stream && !(may_repeat && retries(c, INT64_MAX)))
+    else if (h->has_stream && !(may_repeat && schedule_retry(c, INT64_MAX)))
         http_refuse(c, unavailable, "the stream for \"%.*s\" has no leader, or is offline",
                     LOG_SLICE(subject_of(h)));
-    else if (!h->has_stream && !(may_repeat && retries(c, unknown_stream_deadline(c))))
+    else if (!h->has_stream && !(may_repeat && schedule_retry(c, unknown_stream_deadline(c))))
         http_refuse(
             c, unavailable,
             "no stream takes the subject \"%.*s\" now; one may be offline, or on a server that is away",
@@ -152,8 +153,8 @@ static const struct codec_json_field ack_fields[] = {
 };
 static const struct codec_json_table ack_table = CODEC_JSON_TABLE("PubAck", struct pub_ack, ack_fields);
 
-/* JetStream's codes resemble HTTP's, but some of them would mislead a sender about a retry. */
-static int status_of_error(const struct ack_error *e)
+/* Maps a JetStream error to an HTTP status. The error's own code could mislead the sender about retrying. */
+static int http_status_for_error(const struct ack_error *e)
 {
     switch ((enum js_error)e->err_code) {
     case JS_ERR_STREAM_MESSAGE_EXCEEDS_MAXIMUM:
@@ -182,8 +183,9 @@ static void on_ack(struct client *c, slice text)
         return;
     if (ack.has_error ? ack.error.err_code > 0 && ack.error.err_code <= UINT16_MAX
                       : ack.stream.len > 0 && ack.seq > 0)
-        http_answer(c, (struct http_response){.status = ack.has_error ? status_of_error(&ack.error) : 200,
-                                              .body = text});
+        http_send_response(
+            c, (struct http_response){.status = ack.has_error ? http_status_for_error(&ack.error) : 200,
+                                      .body = text});
 }
 
 static void on_service_reply(struct client *c, const struct internal_msg *m)
@@ -192,10 +194,10 @@ static void on_service_reply(struct client *c, const struct internal_msg *m)
     char cause[HTTP_CAUSE_MAX];
     slice code, description;
     if (!codec_headers_get_unchecked(m->hdr, SLICE_LIT("Content-Type"), &r.type) || r.type.len == 0 ||
-        !http_is_plain_text(r.type))
+        !http_has_no_control_chars(r.type))
         r.type = SLICE_LIT("application/octet-stream");
     if (!codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nats-Service-Error-Code"), &code)) {
-        http_answer(c, r);
+        http_send_response(c, r);
         return;
     }
     snprintf(cause, sizeof cause, "%.*s", LOG_SLICE(code));
@@ -203,7 +205,7 @@ static void on_service_reply(struct client *c, const struct internal_msg *m)
     r.status = number >= 400 && number <= 599 ? (int)number : 502;
     if (m->data.len > 0 ||
         !codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nats-Service-Error"), &description))
-        http_answer(c, r);
+        http_send_response(c, r);
     else
         http_refuse(c, (struct http_response){.status = r.status}, "%.*s", LOG_SLICE(description));
 }
@@ -265,8 +267,8 @@ void http_close_inbox(struct client *c)
 
 /* ---- publishing ---- */
 
-/* Returns whether the servers themselves serve the subject. The keys and chunks of a bucket in another domain
- * are data, although their subjects begin with "$JS.". */
+/* Returns whether the subject belongs to a server API or to traffic between servers. The KV and object
+ * subjects of another domain do not, although they begin with "$JS.". */
 static bool is_server_api_subject(void *, struct account *, slice subject)
 {
     static const char *const first_tokens[] = {"$SYS", "$MQTT", "$NRG", "$JSC", "_GR_", "$GR", "_R_"};
@@ -283,15 +285,15 @@ static bool is_server_api_subject(void *, struct account *, slice subject)
               codec_subject_matches(SLICE_LIT("*.API.$OBJ.>"), rest)));
 }
 
-/* Returns whether the client may publish the message, whose subject is mapped. Otherwise it responds. */
-static bool is_allowed(struct client *c, struct message *m)
+/* Returns whether the client may publish the message on its mapped subject. If not, it sends an error. */
+static bool authorize_or_respond(struct client *c, struct message *m)
 {
     struct http *h = http_of(c);
     const struct http_response forbidden = {.status = 403};
     h->error[0] = '\0';
     if (is_server_api_subject(NULL, NULL, subject_of(h)) ||
-        api_guard_can_reach_goal_subject(client_delivery(c), client_account(c), m->subject,
-                                         is_server_api_subject, NULL))
+        api_guard_import_path_has_match(client_delivery(c), client_account(c), m->subject,
+                                        is_server_api_subject, NULL))
         http_refuse(c, forbidden, "\"%.*s\" leads to the JetStream API, $SYS or $MQTT, which HTTP cannot use",
                     LOG_SLICE(subject_of(h)));
     else if (!client_may_publish_message(c, m))
@@ -303,8 +305,8 @@ static bool is_allowed(struct client *c, struct message *m)
     return false;
 }
 
-/* Returns whether the message may pass now. Otherwise it waits, or responds. */
-static bool is_within_rate(struct client *c)
+/* Returns whether the rate limit lets the message pass now. If not, it schedules a retry or responds 429. */
+static bool try_pass_rate_limit(struct client *c)
 {
     struct http *h = http_of(c);
     struct net_loop *l = c->conn.loop;
@@ -313,10 +315,9 @@ static bool is_within_rate(struct client *c)
     if (h->was_charged || c->conn.closing)
         return h->was_charged;
     const int64_t until = c->conn.pause_timer.at;
-    if (until < deadline_of(h))
+    if (until < response_deadline(h))
         net_arm(l, &h->timer, until, attempt, c);
-    else /* The response closes the connection, because only that releases the reserved share of the rate
-            limit. */
+    else /* Only closing the connection returns what this message has reserved of the rate limit. */
         http_refuse(c, (struct http_response){.status = 429, .retry_ns = until - l->now, .closes = true},
                     "the rate limit of the user or its account is reached");
     return false;
@@ -329,7 +330,7 @@ static void attempt(void *client)
     struct delivery *d = client_delivery(c);
     const struct http_request *r = &h->request;
     const slice payload = slice_from(codec_out_slice(&h->message), r->subject_len);
-    if (!is_within_rate(c))
+    if (!try_pass_rate_limit(c))
         return;
     if (r->mode != HTTP_PUBLISH)
         open_inbox(c);
@@ -337,12 +338,12 @@ static void attempt(void *client)
                         .hdr = slice_first(payload, r->hdr_len),
                         .data = slice_from(payload, r->hdr_len)};
     /* A mapping that drops the message gives an empty subject. */
-    if (m.subject.len > 0 && !is_allowed(c, &m))
+    if (m.subject.len > 0 && !authorize_or_respond(c, &m))
         return;
     h->has_stream =
         r->mode == HTTP_STORE && m.subject.len > 0 &&
-        api_guard_can_reach_goal_subject(d, client_account(c), m.subject, is_subject_stored_by_stream, d);
-    if (r->mode == HTTP_STORE && !h->has_stream && m.subject.len > 0 && knows_all_streams(c)) {
+        api_guard_import_path_has_match(d, client_account(c), m.subject, is_subject_stored_by_stream, d);
+    if (r->mode == HTTP_STORE && !h->has_stream && m.subject.len > 0 && does_catalog_list_all_streams(c)) {
         retry_or_respond_no_stream(c);
         return;
     }
@@ -352,14 +353,14 @@ static void attempt(void *client)
     if (c->conn.closing)
         return;
     if (r->mode == HTTP_PUBLISH)
-        http_answer(c, (struct http_response){.status = 202, .body = SLICE_LIT("{}")});
+        http_send_response(c, (struct http_response){.status = 202, .body = SLICE_LIT("{}")});
     else if (takers == 0)
         on_no_responders(c, true);
     else
-        net_arm(c->conn.loop, &h->timer, deadline_of(h), on_timeout, c);
+        net_arm(c->conn.loop, &h->timer, response_deadline(h), on_timeout, c);
 }
 
-void http_publish_request(struct client *c)
+void http_begin_publishing_request(struct client *c)
 {
     struct http *h = http_of(c);
     h->began = c->conn.loop->now;

@@ -22,7 +22,7 @@ static bool begins_with(slice text, slice prefix)
     return bytes_equal_folded(slice_first(text, prefix.len), prefix);
 }
 
-bool http_is_plain_text(slice text)
+bool http_has_no_control_chars(slice text)
 {
     for (size_t i = 0; i < text.len; i++) {
         if ((text.ptr[i] < ' ' && text.ptr[i] != '\t') || text.ptr[i] == 0x7f)
@@ -34,17 +34,17 @@ bool http_is_plain_text(slice text)
 /* ---- the configuration ---- */
 
 /* Returns the prefix of an entry such as "X-GitHub-*" or "X-GitHub-", or an empty slice for a name. */
-static slice prefix_of(slice entry)
+static slice prefix_of_allow_entry(slice entry)
 {
     const uint8_t last = entry.len == 0 ? 0 : entry.ptr[entry.len - 1];
     return last == '*' ? slice_first(entry, entry.len - 1) : last == '-' ? entry : SLICE_EMPTY;
 }
 
-const char *http_headers_validate_allow_list_entry(slice entry)
+const char *http_headers_check_allow_entry(slice entry)
 {
     static const char *const credentials[] = {"Authorization", "Proxy-Authorization", "Cookie"};
     static const char *const own_prefixes[] = {"Midge-", "Nmqtt-", "Nats-Trace-", "Nats-Request-Info"};
-    const slice prefix = prefix_of(entry), name = prefix.len > 0 ? prefix : entry;
+    const slice prefix = prefix_of_allow_entry(entry), name = prefix.len > 0 ? prefix : entry;
     if (!codec_headers_name_is_valid(name) || memchr(name.ptr, ' ', name.len) != NULL)
         return "is not the name of a header";
     if (memchr(name.ptr, '*', name.len) != NULL)
@@ -58,24 +58,24 @@ const char *http_headers_validate_allow_list_entry(slice entry)
         if (begins_with(name, own) || (prefix.len > 0 && begins_with(own, prefix)))
             return "is the server's own";
     }
-    /* Streams recognize these headers only in their exact spelling. */
+    /* Streams need the exact letter case of Nats- headers, which an entry like "Nats-*" does not give. */
     return begins_with(prefix, SLICE_LIT("Nats-")) ? "is a prefix, but each Nats- header must be named"
                                                    : NULL;
 }
 
 const char *http_headers_validate_id_header_name(slice name)
 {
-    return prefix_of(name).len > 0 ? "is a prefix, but each header must be named"
-                                   : http_headers_validate_allow_list_entry(name);
+    return prefix_of_allow_entry(name).len > 0 ? "is a prefix, but each header must be named"
+                                               : http_headers_check_allow_entry(name);
 }
 
-/* Returns how the configuration spells the name or its prefix, or an empty slice if the header is dropped. */
-static slice spelling_of(const struct websocket_settings *s, slice name)
+/* Returns the header's name, or its prefix, as the allow list spells it, or an empty slice if unlisted. */
+static slice find_header_in_allow_list(const struct websocket_settings *s, slice name)
 {
     slice found =
         begins_with(name, SLICE_LIT(CLOUD_EVENT_PREFIX)) ? SLICE_LIT(CLOUD_EVENT_PREFIX) : SLICE_EMPTY;
     for (size_t i = 0; i < s->passed_header_count; i++) {
-        const slice entry = s->passed_headers[i], prefix = prefix_of(entry);
+        const slice entry = s->passed_headers[i], prefix = prefix_of_allow_entry(entry);
         if (bytes_equal_folded(entry, name))
             return entry;
         if (found.len == 0 && prefix.len > 0 && begins_with(name, prefix))
@@ -86,8 +86,8 @@ static slice spelling_of(const struct websocket_settings *s, slice name)
 
 /* ---- a request ---- */
 
-/* Appends a header's name: `spelling` as configured, and the rest in lower case. Proxies change the case,
- * while NATS clients look names up exactly. */
+/* Appends a header's name. `spelling` is the configured name, or prefix, that it matched. That part keeps its
+ * case and the rest is lower case, as proxies change the case but NATS clients need it exact. */
 static void put_name(struct http_headers *h, slice spelling, slice name, struct codec_out *message)
 {
     const slice rest = slice_from(name, spelling.len);
@@ -108,7 +108,7 @@ static void put_value(slice value, struct codec_out *message)
 }
 
 /* Returns the header's rank among those that can give the message ID (1 is the best), or 0 for any other. */
-static size_t rank_of(const struct websocket_settings *s, slice name)
+static size_t message_id_header_rank(const struct websocket_settings *s, slice name)
 {
     for (size_t i = 0; i < s->id_header_count; i++) {
         if (bytes_equal_folded(s->id_headers[i], name))
@@ -117,7 +117,7 @@ static size_t rank_of(const struct websocket_settings *s, slice name)
     return is(name, "Idempotency-Key") ? s->id_header_count + 1 : 0;
 }
 
-/* The IETF's draft makes the key a quoted string, and most senders leave the quotes out. */
+/* The IETF draft for Idempotency-Key requires quotes around the key, but most senders omit them. */
 static slice unquoted(slice key)
 {
     const bool is_quoted = key.len >= 2 && key.ptr[0] == '"' && key.ptr[key.len - 1] == '"';
@@ -133,8 +133,8 @@ static const char *store_unique_header(slice *to, slice value)
     return NULL;
 }
 
-/* Records a header that contributes to the message ID. Returns NULL, or the cause of a refusal. */
-static const char *read_identity(struct http_headers *h, size_t rank, slice name, slice value)
+/* Records a header that contributes to the message ID. Returns NULL, or an error text. */
+static const char *record_message_id_header(struct http_headers *h, size_t rank, slice name, slice value)
 {
     const char *cause = is(name, CLOUD_EVENT_PREFIX "id")       ? store_unique_header(&h->event_id, value)
                         : is(name, CLOUD_EVENT_PREFIX "source") ? store_unique_header(&h->event_source, value)
@@ -151,8 +151,8 @@ const char *http_headers_read(struct http_headers *h, const struct websocket_set
                               slice value, struct codec_out *message, int *status)
 {
     const bool is_type = is(name, "Content-Type");
-    const slice spelling = is_type ? SLICE_LIT("Content-Type") : spelling_of(s, name);
-    const size_t rank = rank_of(s, name);
+    const slice spelling = is_type ? SLICE_LIT("Content-Type") : find_header_in_allow_list(s, name);
+    const size_t rank = message_id_header_rank(s, name);
     *status = 400;
     if (spelling.len == 0 && is(name, "Content-Encoding") && !is(value, "identity")) {
         *status = 415;
@@ -160,7 +160,7 @@ const char *http_headers_read(struct http_headers *h, const struct websocket_set
     }
     if (spelling.len == 0 && rank == 0)
         return NULL;
-    if (!http_is_plain_text(value) || !codec_headers_value_is_valid(value))
+    if (!http_has_no_control_chars(value) || !codec_headers_value_is_valid(value))
         return "the value of a header has a control character";
     if (is_type && h->has_type)
         return "the request has more than one Content-Type";
@@ -171,15 +171,15 @@ const char *http_headers_read(struct http_headers *h, const struct websocket_set
         put_name(h, spelling, name, message);
         put_value(value, message);
     }
-    return read_identity(h, rank, name, value);
+    return record_message_id_header(h, rank, name, value);
 }
 
-/* The parts' lengths are hashed too, so that no other parts give the same digest. */
+/* Each part's length is hashed too, so that moving bytes from one part to the next changes the digest. */
 static void write_digest_for_message_id(const slice *parts, size_t count, uint8_t text[SCOPE_TEXT])
 {
     crypto_generichash_state state;
     uint8_t digest[SCOPE_BYTES];
-    /* These calls fail only for a size that the hash does not have. */
+    /* These calls fail only for an unsupported digest size. */
     crypto_generichash_init(&state, NULL, 0, sizeof digest);
     for (size_t i = 0; i < count; i++) {
         const size_t n = parts[i].len;
@@ -191,8 +191,8 @@ static void write_digest_for_message_id(const slice *parts, size_t count, uint8_
     codec_base64_encode(slice_make(digest, sizeof digest), CODEC_BASE64_URL, text);
 }
 
-void http_headers_end(struct http_headers *h, slice account, slice user, size_t subject_len,
-                      struct codec_out *message)
+void http_headers_add_id_and_finish(struct http_headers *h, slice account, slice user, size_t subject_len,
+                                    struct codec_out *message)
 {
     const slice name = SLICE_LIT("Nats-Msg-Id");
     const bool is_cloud_event = h->key.len == 0 && h->event_source.len > 0;

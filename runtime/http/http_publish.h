@@ -1,8 +1,8 @@
 /* http_publish.h: publishes the body of a POST on the subject in its path (docs/http.md).
  *
  * A connection is a client (client/client_protocol.h) for as long as its requests have the same credentials.
- * For any other request the client ends, and the socket returns to the listener (websocket/upgrade.h). So no
- * state of one login can reach the next.
+ * When other credentials or another method arrive, the client ends, and the socket returns to the listener
+ * (websocket/upgrade.h). So no state of one login can reach the next.
  *
  * Owner thread: the connection's loop. A connection handles one request at a time, and holds at most one head
  * of WEBSOCKET_HEAD_MAX bytes and one message of max_payload. Every failure becomes a response.

@@ -30,7 +30,7 @@ static bool is(slice text, const char *word)
 }
 
 /* Returns the text before the first separator, and leaves the text after it in *rest. */
-static slice cut(slice *rest, char separator)
+static slice split_at_separator(slice *rest, char separator)
 {
     const uint8_t *end = rest->len == 0 ? NULL : memchr(rest->ptr, separator, rest->len);
     const slice first = end == NULL ? *rest : slice_first(*rest, (size_t)(end - rest->ptr));
@@ -58,16 +58,16 @@ static void read_subject(struct reading *at, slice escaped)
     else if (subject.len > at->rules->max_subject)
         refuse(at, 414, "the subject is longer than max_control_line allows");
     else if (!codec_subject_is_literal(subject) || !codec_subject_is_valid(subject) ||
-             !http_is_plain_text(subject))
+             !http_has_no_control_chars(subject))
         refuse(at, 400, "the subject has a wildcard, an empty token, white space or a control character");
 }
 
 /* Other parameters are ignored, because senders of webhooks add their own. */
-static void read_query(struct reading *at, slice query)
+static void read_url_query(struct reading *at, slice query)
 {
     while (query.len > 0) {
-        slice value = cut(&query, '&'), unit;
-        const slice name = cut(&value, '=');
+        slice value = split_at_separator(&query, '&'), unit;
+        const slice name = split_at_separator(&value, '=');
         if (slice_eq_str(name, "timeout")) {
             if (codec_duration_read(value, &at->r.timeout, &unit) != CODEC_DURATION_OK ||
                 at->r.timeout <= 0 || at->r.timeout > HTTP_TIMEOUT_MAX_NS)
@@ -95,12 +95,12 @@ static void read_request_line(struct reading *at, const struct codec_http_start 
     at->r.is_post = slice_eq_str(start->method, "POST");
     at->r.is_version_10 = start->minor == 0;
     read_subject(at, slice_starts(url.path, SLICE_LIT("/")) ? slice_from(url.path, 1) : SLICE_EMPTY);
-    read_query(at, url.query);
+    read_url_query(at, url.query);
 }
 
 /* ---- headers ---- */
 
-static void refuse_repeated_header(struct reading *at, bool *has, const char *cause)
+static void refuse_if_repeated(struct reading *at, bool *has, const char *cause)
 {
     if (*has)
         refuse(at, 400, cause);
@@ -111,7 +111,7 @@ static void read_header(struct reading *at, const struct codec_http_header *h)
 {
     int status;
     if (h->id == CODEC_HTTP_HOST) {
-        refuse_repeated_header(at, &at->has_host, "the request has more than one Host");
+        refuse_if_repeated(at, &at->has_host, "the request has more than one Host");
         at->host = h->value;
     }
     if (h->id == CODEC_HTTP_ORIGIN && at->origin.len == 0)
@@ -119,7 +119,7 @@ static void read_header(struct reading *at, const struct codec_http_header *h)
     if (is(h->name, "Expect"))
         at->r.expects_continue = is(h->value, "100-continue") && !at->r.is_version_10;
     if (h->id == CODEC_HTTP_AUTHORIZATION) {
-        refuse_repeated_header(at, &at->has_authorization, "the request has more than one Authorization");
+        refuse_if_repeated(at, &at->has_authorization, "the request has more than one Authorization");
         at->r.authorization = h->value;
     }
     const char *cause =
@@ -166,7 +166,7 @@ struct http_request http_request_read(struct codec_http *parser, slice head, con
 bool http_credentials_read(slice authorization, uint8_t *room, struct codec_connect *out)
 {
     slice secret = authorization;
-    const slice scheme = cut(&secret, ' ');
+    const slice scheme = split_at_separator(&secret, ' ');
     size_t len = 0, wrong_at;
     while (secret.len > 0 && secret.ptr[0] == ' ')
         secret = slice_from(secret, 1);
@@ -174,8 +174,8 @@ bool http_credentials_read(slice authorization, uint8_t *room, struct codec_conn
         return true;
     if (is(scheme, "Basic") && codec_base64_decode(secret, CODEC_BASE64_STD, room, &len, &wrong_at)) {
         secret = slice_make(room, len);
-        out->user = cut(&secret, ':');
-        /* A URL such as https://TOKEN@host sends the token as the user, as it does in NATS. */
+        out->user = split_at_separator(&secret, ':');
+        /* The URL https://TOKEN@host puts the token in the user field. As in NATS, it counts as a token. */
         if (secret.len == 0) {
             secret = out->user;
             out->user = SLICE_EMPTY;

@@ -28,21 +28,22 @@ struct http_rules {
 struct http_request {
     int refusal;       /* an HTTP status; 0: the head is acceptable */
     const char *cause; /* the reason for the refusal; a static text */
-    bool is_post; /* If this is false, the listener handles the request, and no other member has a meaning. */
+    bool is_post;      /* If false, the listener handles the request; ignore the other fields. */
     bool expects_continue, keeps_alive, is_version_10;
     bool wants_no_body; /* The response to a success has no body. */
     enum http_mode mode;
-    int64_t timeout;     /* ns for which the server waits for the PubAck or the reply */
+    int64_t timeout;     /* How long the server waits for the PubAck or the responder's reply, in ns. */
     uint64_t length;     /* the length of the body; 0 if it is chunked */
     slice authorization; /* points into the head */
     struct http_headers headers;
     size_t subject_len;
-    size_t hdr_len; /* The length of the message's headers, which the caller sets after http_headers_end. */
+    size_t hdr_len; /* The length of the message's headers, which the caller sets after
+                       http_headers_add_id_and_finish. */
 };
 
 /* Parses a complete head, after which `parser` can go on with the body. Appends the subject and then the
- * headers to `message`; http_headers_end completes them after the login. The caller checks `message` for a
- * failed allocation. */
+ * headers to `message`; http_headers_add_id_and_finish completes them after the login. The caller checks
+ * `message` for a failed allocation. */
 struct http_request http_request_read(struct codec_http *parser, slice head, const struct http_rules *,
                                       struct codec_out *message);
 

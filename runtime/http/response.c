@@ -7,7 +7,7 @@
 #include <midge/json.h>
 #include <stdio.h>
 
-/* A service may choose any status, and a reason phrase may be empty. */
+/* Returns an empty phrase for an unknown status, which a service may choose. HTTP allows that. */
 static const char *reason_phrase(int status)
 {
     static const struct {
@@ -38,7 +38,7 @@ static const char *reason_phrase(int status)
 
 #define RESPONSE_START "HTTP/1.1 "
 
-bool http_write_probe(struct client *c)
+bool http_probe_peer_with_next_byte(struct client *c)
 {
     const slice next = slice_first(slice_from(SLICE_LIT(RESPONSE_START), http_of(c)->probed), 1);
     if (next.len > 0)
@@ -55,7 +55,7 @@ void http_write_response(struct client *c, const struct http_response *r)
     time_text_http(env_wall_ns(c->host->env), date);
     if (r->status == 429 || r->status == 503)
         snprintf(retry, sizeof retry, "Retry-After: %" PRId64 "\r\n", r->retry_ns / NS_PER_SECOND + 1);
-    /* A reply is a service's text, which a browser must not run as a page of the console's origin. */
+    /* A service controls a reply's body, so browsers must not run it as a page of the console's origin. */
     const int n =
         snprintf(head, sizeof head, RESPONSE_START "%d %s\r\nDate: %s\r\nContent-Length: %zu\r\n%s%s%s%s%s",
                  r->status, reason_phrase(r->status), date, is_empty ? 0 : r->body.len, retry,

@@ -176,11 +176,11 @@ static void check_rate_tags(struct check *c, const struct jwt *t)
         check_quoted(c, "tag ", bad, " is not a valid rate limit");
 }
 
-static void check_stamp_tags(struct check *c, const struct jwt *t)
+static void check_stamp_publisher_jwt_tags(struct check *c, const struct jwt *t)
 {
     slice subject;
     for (size_t i = 0; i < t->tags.count; i++) {
-        if (stamp_tag_read(t->tags.items[i], &subject) &&
+        if (stamp_parse_subject_from_jwt_tag(t->tags.items[i], &subject) &&
             (!codec_subject_is_valid(subject) || memchr(subject.ptr, ',', subject.len) != NULL))
             check_quoted(c, "tag ", t->tags.items[i], " does not name one valid subject");
     }
@@ -191,7 +191,7 @@ void check_jwt(struct check *c, const struct jwt *t)
     if (t->kind == JWT_ACCOUNT || t->kind == JWT_USER)
         check_rate_tags(c, t);
     if (t->kind == JWT_ACCOUNT) {
-        check_stamp_tags(c, t);
+        check_stamp_publisher_jwt_tags(c, t);
         check_account(c, t);
     } else if (t->kind == JWT_USER) {
         check_user_limits(c, &t->user.limits);

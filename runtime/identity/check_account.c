@@ -266,7 +266,7 @@ static void check_callout(struct check *c, const struct claim_callout *a)
         else if (!any && !codec_nkey_is(a->accounts.items[i], CODEC_NKEY_ACCOUNT))
             check_quoted(c, "Account ", a->accounts.items[i], " is not a valid account public key");
     }
-    if (a->xkey.len > 0 && !nkey_is_key(a->xkey, CODEC_NKEY_CURVE))
+    if (a->xkey.len > 0 && !nkey_is_public_key(a->xkey, CODEC_NKEY_CURVE))
         check_quoted(c, "XKey ", a->xkey, " is not a valid public xkey");
 }
 
@@ -328,7 +328,7 @@ void check_account(struct check *c, const struct jwt *t)
     check_limits(c, a);
     for (size_t i = 0; i < a->signer_count; i++) {
         slice key = a->signers[i].public_key;
-        if (nkey_is_key(key, CODEC_NKEY_ACCOUNT))
+        if (nkey_is_public_key(key, CODEC_NKEY_ACCOUNT))
             continue;
         if (a->signers[i].scoped)
             check_blocking(c, "%.*s is not an account public key", (int)slice_first(key, 100).len,
@@ -338,7 +338,7 @@ void check_account(struct check *c, const struct jwt *t)
     }
     if (a->strict && a->signer_count == 0)
         check_blocking(c, "strict signing key usage requires at least one signing key");
-    /* A revocation of a whole post-quantum key would match no user, because JWTs name users by their IDs. */
+    /* JWTs name post-quantum users by key ID, so a revocation of a full public key would never match. */
     for (size_t i = 0; i < a->revocations.count; i++) {
         const slice key = a->revocations.items[i].key;
         if (nkey_alg_of(key) != NKEY_CLASSICAL && !nkey_is_id(key, CODEC_NKEY_USER))

@@ -104,7 +104,7 @@ struct claim_account_limits {
 /* A signing key of an account. A key without a scope may sign whatever the account's own key may. */
 struct claim_signer {
     slice key;        /* the key's ID (nkey_text.h), by which JWTs name it */
-    slice public_key; /* the key as the account lists it */
+    slice public_key; /* the whole public key, as the account's JWT lists it */
     bool scoped;
     slice scope; /* the scope's JSON; a change in it disconnects the key's users */
     slice role;
@@ -131,7 +131,7 @@ struct account_claims {
     struct claim_account_limits limits;
     struct claim_signer *signers;
     size_t signer_count;
-    bool strict;                          /* The account's own key may sign nothing. */
+    bool strict;                          /* Only signing keys may sign, not the account's own key. */
     struct claim_revocations revocations; /* of users */
     struct claim_permissions defaults;
     struct claim_mapping *mappings;

@@ -82,7 +82,7 @@ static bool read_object(const struct codec_json_table *table, void *into, slice 
     return codec_json_read(table, into, json, &options, &error);
 }
 
-slice claims_id_of_key(slice key, struct codec_arena *arena)
+slice claims_convert_public_key_to_id(slice key, struct codec_arena *arena)
 {
     char *room = nkey_alg_of(key) == NKEY_CLASSICAL ? NULL : codec_arena_take(arena, NKEY_ID_MAX, 1);
     return room == NULL ? key : nkey_id(key, room);
@@ -369,7 +369,7 @@ static bool read_signers(slice value, void *member, struct codec_arena *arena)
         struct claim_signer *signer = &a->signers[n++];
         if (!read_signer(&w, signer, arena))
             return false;
-        signer->key = claims_id_of_key(signer->public_key, arena);
+        signer->key = claims_convert_public_key_to_id(signer->public_key, arena);
     }
     a->signer_count = n;
     return true;

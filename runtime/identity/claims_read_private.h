@@ -13,6 +13,6 @@ extern const struct codec_json_table operator_claims_table, account_claims_table
     activation_claims_table, activation_claims_v1_table, response_claims_table;
 
 /* Returns the ID of the key, which points into the key or the arena. */
-slice claims_id_of_key(slice key, struct codec_arena *arena);
+slice claims_convert_public_key_to_id(slice key, struct codec_arena *arena);
 
 #endif

@@ -306,7 +306,7 @@ static bool read_claims(struct jwt *t, slice text, bool generic, struct codec_ar
     t->name = p.name;
     t->subject = p.sub;
     t->key = in.public_key.len > 0 ? in.public_key : p.sub;
-    t->key_id = claims_id_of_key(t->key, arena);
+    t->key_id = claims_convert_public_key_to_id(t->key, arena);
     t->expires = p.exp;
     t->issued = p.iat;
     t->not_before = p.nbf;
@@ -421,7 +421,7 @@ static bool check_issuer(const struct jwt *t, char err[JWT_ERROR_MAX])
     return false;
 }
 
-/* Only the canonical base64 of the signature is accepted, so that no variant of a JWT has another hash. */
+/* Accepts only canonical base64, because a second spelling of the signature would change the JWT's hash. */
 static bool verify_ml_dsa(const struct jwt *t, slice public_key)
 {
     uint8_t sig[NKEY_SIG_MAX + 3], text[NKEY_SIG_TEXT_MAX];
@@ -445,7 +445,7 @@ bool jwt_is_signed_by(const struct jwt *t, slice public_key)
     return atomic_load(proof) == PROOF_GOOD;
 }
 
-const struct claim_signer *jwt_signer(const struct jwt *account, slice id)
+const struct claim_signer *jwt_find_signing_key(const struct jwt *account, slice id)
 {
     const struct claim_signer *found = NULL;
     for (size_t i = 0; i < account->account.signer_count; i++) {
@@ -466,7 +466,8 @@ static bool has_post_quantum_keys(const struct jwt *t)
     return has;
 }
 
-/* Checks `public_key` against the subject. Only an account may replace its key, and only by an ML-DSA key. */
+/* Checks that the ID of the JWT's public key equals its subject, except in an account that has moved to an
+ * ML-DSA key. Also checks that no classical issuer has signed a JWT with post-quantum keys. */
 static bool check_keys(const struct jwt *t, char err[JWT_ERROR_MAX])
 {
     static const enum codec_nkey_kind owners[] = {[JWT_OPERATOR] = CODEC_NKEY_OPERATOR,
@@ -475,7 +476,7 @@ static bool check_keys(const struct jwt *t, char err[JWT_ERROR_MAX])
     if (t->kind < JWT_OPERATOR || t->kind > JWT_USER)
         return true;
     const bool is_long = nkey_alg_of(t->key) != NKEY_CLASSICAL;
-    if (is_long && !nkey_is_key(t->key, owners[t->kind]))
+    if (is_long && !nkey_is_public_key(t->key, owners[t->kind]))
         return fail(err, "post-quantum subject requires public_key");
     if (!slice_eq(t->key_id, t->subject) && !(is_long && t->kind == JWT_ACCOUNT))
         return fail(err, "public_key does not match subject ID");
@@ -499,7 +500,7 @@ static bool check_signer(const struct jwt *t, const struct chunks *c, bool gener
 }
 
 /* Parses a JWT. `known` says that check_signer has accepted this JWT earlier. */
-static struct jwt *read_token(slice text, bool generic, bool known, char err[JWT_ERROR_MAX])
+static struct jwt *parse_jwt(slice text, bool generic, bool known, char err[JWT_ERROR_MAX])
 {
     struct chunks c = {};
     if (text.len > JWT_MAX) {
@@ -525,17 +526,17 @@ static struct jwt *read_token(slice text, bool generic, bool known, char err[JWT
 
 struct jwt *jwt_read(slice text, char err[JWT_ERROR_MAX])
 {
-    return read_token(text, false, false, err);
+    return parse_jwt(text, false, false, err);
 }
 
 struct jwt *jwt_read_generic(slice text, char err[JWT_ERROR_MAX])
 {
-    return read_token(text, true, false, err);
+    return parse_jwt(text, true, false, err);
 }
 
 struct jwt *jwt_read_kind(slice text, enum jwt_kind kind, char err[JWT_ERROR_MAX])
 {
-    struct jwt *t = read_token(text, false, false, err);
+    struct jwt *t = parse_jwt(text, false, false, err);
     if (t == NULL || t->kind == kind)
         return t;
     snprintf(err, JWT_ERROR_MAX, "not %s claim",
@@ -667,7 +668,7 @@ void jwt_text_unref(struct jwt_text *t)
 struct jwt *jwt_text_read(const struct jwt_text *t)
 {
     char err[JWT_ERROR_MAX];
-    return read_token(slice_make(t->bytes, t->len), false, true, err);
+    return parse_jwt(slice_make(t->bytes, t->len), false, true, err);
 }
 
 const char *jwt_time_fault(const struct jwt *t, int64_t now)
@@ -802,7 +803,7 @@ bool jwt_write_with_seed(struct codec_out *out, const struct jwt_head *head, sli
     uint8_t sig_room[NKEY_SIG_MAX];
     char key[NKEY_TEXT_MAX], issuer[NKEY_ID_MAX], id[ID_TEXT], header[48];
     size_t room = 6 * (head->audience.len + head->name.len + head->subject.len) + nats.len + 1024;
-    const slice iss = nkey_id(nkey_public_text(seed, key), issuer);
+    const slice iss = nkey_id(nkey_public_text_of_seed(seed, key), issuer);
     uint8_t *json = iss.len == 0 ? NULL : malloc(room);
     if (json == NULL)
         return false;

@@ -4,12 +4,12 @@
  * parses the claims. It does not check that the issuer is trusted (trust.h), the validity period
  * (jwt_time_fault) or the consistency of the claims (check.h).
  *
- * An ML-DSA issuer is only a hash of its key, so jwt_read cannot verify such a JWT unless an operator has
- * signed it for itself. Code that relies on an issuer must therefore call jwt_is_signed_by, as trust.h does,
- * and never just compare `issuer`.
+ * With ML-DSA, the issuer is only a hash of the key, so jwt_read can verify only a self-signed operator JWT.
+ * Code that relies on an issuer must therefore call jwt_is_signed_by, as trust.h does, and never just compare
+ * `issuer`.
  *
- * A token is immutable and reference-counted, and any thread may use it. A function that creates one gives
- * the caller one reference. Reading takes at least 0.06 ms, so do it in a background job except at startup
+ * A struct jwt is immutable and reference-counted, and any thread may use it. A function that creates one
+ * gives the caller one reference. Reading takes at least 0.06 ms, so do it in a pool job except at startup
  * and in tests.
  *
  * Limits: JWT_MAX bytes of text, and JWT_GROWTH times the text's size in memory for the claims. JSON
@@ -41,7 +41,7 @@ enum jwt_kind {
     JWT_RESPONSE,
 };
 
-/* A set of algorithms has the bit 1 << alg for each enum nkey_alg, and this one for the header "ed25519". */
+/* A set of algorithms has the bit 1 << alg for each nkey_alg, and this bit for the old header "ed25519". */
 enum { JWT_OLD_HEADER = 1 << NKEY_ALGS };
 
 struct jwt {
@@ -55,7 +55,8 @@ struct jwt {
     slice header, json, signature; /* the parts of the text, of which `json` is decoded; empty if unsigned */
     unsigned algorithms;           /* the set of algorithms that the header and the signature use */
     slice audience, id, issuer, name, subject;
-    /* The subject's public key, and its ID. An account may have replaced the key that `subject` names. */
+    /* The public key of the JWT's subject, and that key's ID. An account that has changed keys keeps its old
+     * ID in `subject`, so `key_id` then differs from it. */
     slice key, key_id;
     int64_t expires, issued, not_before; /* Unix seconds; 0: absent */
     struct codec_json_strings tags;
@@ -79,8 +80,8 @@ struct jwt *jwt_read_generic(slice text, char err[JWT_ERROR_MAX]);
 
 /* Returns whether this public key has signed the JWT. The first call for an ML-DSA signature verifies it. */
 bool jwt_is_signed_by(const struct jwt *t, slice public_key);
-/* Returns the account's signing key with this ID, or NULL. Of two entries for it, a scoped one wins. */
-const struct claim_signer *jwt_signer(const struct jwt *account, slice id);
+/* Returns the account's signing key with this ID, or NULL. If it is listed twice, a scoped entry wins. */
+const struct claim_signer *jwt_find_signing_key(const struct jwt *account, slice id);
 
 /* Creates unsigned account claims without limits, which stand in for the system account until its JWT is
  * available. Returns NULL for an invalid key or on allocation failure. */

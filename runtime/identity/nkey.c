@@ -1,5 +1,5 @@
-/* Keys and signatures. ML-DSA is requested from OpenSSL by its name, so the library that is loaded decides
- * whether it is there. */
+/* Keys and signatures. ML-DSA is looked up in OpenSSL by name at run time, so it is available only if the
+ * loaded library has it. */
 #include "identity/nkey_private.h"
 
 #include "identity/xwing_private.h"
@@ -80,9 +80,9 @@ static EVP_PKEY *ml_dsa_key_from_seed(const struct nkey_seed *seed)
     return nkey_generate(nkey_alg_name(seed->alg), slice_make(seed->secret, sizeof seed->secret));
 }
 
-bool nkey_derive(const struct nkey_seed *seed, struct nkey_public *key)
+bool nkey_derive_public_key(const struct nkey_seed *seed, struct nkey_public *key)
 {
-    *key = (struct nkey_public){seed->kind, seed->alg, nkey_raw_size(seed->alg), {}};
+    *key = (struct nkey_public){seed->kind, seed->alg, nkey_public_key_size(seed->alg), {}};
     if (seed->alg == NKEY_CLASSICAL)
         return nkey_public_of_seed(seed->secret, key->raw);
     EVP_PKEY *pkey = ml_dsa_key_from_seed(seed);
@@ -92,10 +92,11 @@ bool nkey_derive(const struct nkey_seed *seed, struct nkey_public *key)
     return ok;
 }
 
-slice nkey_public_text(const struct nkey_seed *seed, char room[NKEY_TEXT_MAX])
+slice nkey_public_text_of_seed(const struct nkey_seed *seed, char room[NKEY_TEXT_MAX])
 {
     struct nkey_public key;
-    const bool ok = seed->alg == NKEY_X_WING ? xwing_public(seed->secret, &key) : nkey_derive(seed, &key);
+    const bool ok = seed->alg == NKEY_X_WING ? xwing_derive_public_key(seed->secret, &key)
+                                             : nkey_derive_public_key(seed, &key);
     return ok ? nkey_write_public(&key, room) : SLICE_EMPTY;
 }
 

@@ -9,6 +9,6 @@
 OSSL_PARAM nkey_param(const char *name, slice value);
 /* Returns the key pair that the seed determines, which the caller frees, or NULL. */
 EVP_PKEY *nkey_generate(const char *algorithm, slice seed);
-bool nkey_derive(const struct nkey_seed *, struct nkey_public *);
+bool nkey_derive_public_key(const struct nkey_seed *, struct nkey_public *);
 
 #endif

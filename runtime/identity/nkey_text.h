@@ -9,7 +9,8 @@
 #include <midge/nkeys.h>
 #include <midge/slice.h>
 
-/* NKEY_CLASSICAL is Ed25519, or X25519 for a curve key. NKEY_X_WING includes an ML-DSA-44 key. */
+/* NKEY_CLASSICAL is Ed25519, or X25519 for a curve key. An NKEY_X_WING key also contains an ML-DSA-44 key,
+ * with which the sender signs each encrypted message. */
 enum nkey_alg { NKEY_CLASSICAL, NKEY_ML_DSA_44, NKEY_ML_DSA_65, NKEY_ML_DSA_87, NKEY_X_WING, NKEY_ALGS };
 
 enum {
@@ -37,20 +38,21 @@ struct nkey_seed {
 enum nkey_alg nkey_alg_of(slice text);
 /* Returns the name of the algorithm, as `allowed_algorithms` and OpenSSL spell it. */
 const char *nkey_alg_name(enum nkey_alg);
-size_t nkey_raw_size(enum nkey_alg);
+size_t nkey_public_key_size(enum nkey_alg);
 
-/* These return false for a text that is no whole public key, or no seed. */
+/* These parse a public key or a seed. They return false for any other text, including a key's ID. */
 bool nkey_read_public(slice text, struct nkey_public *);
 bool nkey_read_seed(slice text, struct nkey_seed *);
 slice nkey_write_public(const struct nkey_public *, char room[NKEY_TEXT_MAX]);
 
-/* Like codec_nkey_is, but a post-quantum key must be the whole public key. */
-bool nkey_is_key(slice text, enum codec_nkey_kind kind);
+/* Like codec_nkey_is, but also accepts a post-quantum public key. It refuses that key's ID, which is a hash.
+ */
+bool nkey_is_public_key(slice text, enum codec_nkey_kind kind);
 /* Returns whether the text is an ID of that kind. It then has at most NKEY_ID_MAX letters and digits. */
 bool nkey_is_id(slice text, enum codec_nkey_kind kind);
 /* Returns the ID of a post-quantum public key, written to `room`. Returns any other text as it is. */
 slice nkey_id(slice text, char room[NKEY_ID_MAX]);
-/* Stores the hash in a post-quantum key's ID, and returns its size. Returns 0 if OpenSSL fails. */
+/* Writes the hash from which a post-quantum key's ID is made. Returns its size, or 0 if OpenSSL fails. */
 size_t nkey_digest(const struct nkey_public *, uint8_t digest[NKEY_DIGEST_MAX]);
 
 #endif

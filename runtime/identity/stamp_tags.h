@@ -1,4 +1,4 @@
-/* stamp_tags.h: the tags of an account's JWT that choose the subjects of delivery/stamp.h. Pure. */
+/* stamp_tags.h: reads the tags of an account JWT that select subjects for stamps (delivery/stamp.h). */
 #ifndef IDENTITY_STAMP_TAGS_H
 #define IDENTITY_STAMP_TAGS_H
 
@@ -6,8 +6,8 @@
 
 #define STAMP_TAG "stamp_publisher:"
 
-/* Returns whether a JWT's tag names a subject that gets stamps, and then sets the unvalidated *subject. */
-static inline bool stamp_tag_read(slice tag, slice *subject)
+/* Returns whether the tag names a subject that gets stamps. If so, sets *subject, without validating it. */
+static inline bool stamp_parse_subject_from_jwt_tag(slice tag, slice *subject)
 {
     const slice prefix = SLICE_LIT(STAMP_TAG);
     if (!bytes_equal_folded(slice_first(tag, prefix.len), prefix))

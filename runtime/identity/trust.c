@@ -9,7 +9,7 @@ struct trusted_key {
     char *text;
     char id[NKEY_ID_MAX + 1];
     bool strict;
-    int64_t not_before, expires; /* the validity of the key's operator */
+    int64_t not_before, expires; /* the validity period of the key's operator */
 };
 
 struct trust {
@@ -25,8 +25,9 @@ struct trust {
     char *sentinel_text;
 };
 
-/* `o` is the key's operator, or NULL. The identity key of a strict operator is left out even if it lists
- * itself as a signing key, because it may not sign accounts. */
+/* Adds a trusted key of the operator `o`, which may be NULL. If the operator requires signing keys
+ * (`strict`), its identity key may not sign accounts, and is not added even if it is listed as a signing key.
+ */
 static void add_key(struct trust *t, slice key, const struct jwt *o)
 {
     char room[NKEY_ID_MAX];
@@ -108,7 +109,7 @@ void trust_unref(struct trust *t)
     free(t);
 }
 
-/* Operators may share a key, so all are tried. With a NULL `now`, an operator's expiry does not count. */
+/* Several operators may share a key, so all are tried. If `now` is NULL, validity periods are ignored. */
 static bool is_signed_by_trusted_key(const struct trust *t, const struct jwt *j, const int64_t *now)
 {
     for (size_t i = 0; (j->algorithms & t->refused) == 0 && i < t->key_count; i++) {
@@ -120,12 +121,12 @@ static bool is_signed_by_trusted_key(const struct trust *t, const struct jwt *j,
     return false;
 }
 
-bool trust_key_has_signed(const struct trust *t, const struct jwt *signed_jwt)
+bool trust_operator_has_signed(const struct trust *t, const struct jwt *signed_jwt)
 {
     return is_signed_by_trusted_key(t, signed_jwt, NULL);
 }
 
-bool trust_valid_key_has_signed(const struct trust *t, const struct jwt *signed_jwt, int64_t now)
+bool trust_valid_operator_has_signed(const struct trust *t, const struct jwt *signed_jwt, int64_t now)
 {
     return is_signed_by_trusted_key(t, signed_jwt, &now);
 }
@@ -141,7 +142,7 @@ static bool requires_signing_keys(const struct trust *t, const struct jwt *accou
 bool trust_key_may_sign_users(const struct trust *t, const struct jwt *account, slice id,
                               const struct claim_signer **signer)
 {
-    *signer = jwt_signer(account, id);
+    *signer = jwt_find_signing_key(account, id);
     return slice_eq(id, account->key_id) ? !requires_signing_keys(t, account) : *signer != NULL;
 }
 
@@ -154,7 +155,7 @@ bool trust_account_key_has_signed(const struct trust *t, const struct jwt *accou
            jwt_is_signed_by(child, *signer != NULL ? (*signer)->public_key : account->key);
 }
 
-bool trust_admits(const struct trust *t, slice account)
+bool trust_allows_account(const struct trust *t, slice account)
 {
     for (size_t i = 0; i < t->pinned_count; i++) {
         if (slice_eq_str(account, t->pinned[i]))
@@ -186,7 +187,7 @@ slice trust_sentinel_text(const struct trust *t)
 const char *trust_account_fault(const struct trust *t, const struct jwt *account, int64_t now)
 {
     struct check c = {0};
-    if (!trust_key_has_signed(t, account))
+    if (!trust_operator_has_signed(t, account))
         return "it is not signed by a trusted operator";
     check_jwt(&c, account);
     if (c.blocking > 0)

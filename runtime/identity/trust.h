@@ -16,7 +16,7 @@ struct trust_config {
     size_t pinned_count;
     slice system_account; /* is allowed even if `pinned` omits it */
     slice sentinel;       /* the user JWT for clients that present none; empty: they are refused */
-    unsigned refused;     /* the set of algorithms (jwt.h) that no JWT may use */
+    unsigned refused;     /* the bit set of algorithms (jwt.h) that no JWT may use */
 };
 
 struct trust;
@@ -27,22 +27,22 @@ struct trust *trust_new(const struct trust_config *cfg, char err[JWT_ERROR_MAX])
 struct trust *trust_ref(struct trust *t);
 void trust_unref(struct trust *t); /* the last reference frees it; NULL is allowed */
 
-/* Returns whether a key that may sign account JWTs has signed this one. Its operator may have expired. */
-bool trust_key_has_signed(const struct trust *t, const struct jwt *signed_jwt);
-/* Like trust_key_has_signed, but the key's operator must also be valid at `now`. An expired operator's
- * accounts and connections go on, but it admits nothing new. */
-bool trust_valid_key_has_signed(const struct trust *t, const struct jwt *signed_jwt, int64_t now);
+/* Returns whether a trusted operator key has signed the JWT, even if that operator has expired. */
+bool trust_operator_has_signed(const struct trust *t, const struct jwt *signed_jwt);
+/* Like trust_operator_has_signed, but the key's operator must also be valid at `now`. Use it for new accounts
+ * and logins, which an expired operator may not admit. Its existing ones continue. */
+bool trust_valid_operator_has_signed(const struct trust *t, const struct jwt *signed_jwt, int64_t now);
 
 /* Returns whether the key with this ID may sign users of the account. Sets *signer to its entry among the
  * signing keys, or to NULL. If the account or its operator is strict, the account's own key may not sign. */
 bool trust_key_may_sign_users(const struct trust *t, const struct jwt *account, slice id,
                               const struct claim_signer **signer);
-/* Returns whether a key of the account has signed `child` and may do so: a scoped key signs only users. Sets
- * *signer as trust_key_may_sign_users does. */
+/* Returns whether a key of the account has signed the JWT `child`, and was allowed to. A scoped key may sign
+ * only users. Sets *signer as trust_key_may_sign_users does. */
 bool trust_account_key_has_signed(const struct trust *t, const struct jwt *account, const struct jwt *child,
                                   const struct claim_signer **signer);
-/* Returns whether `account` is pinned, or there is no such list. */
-bool trust_admits(const struct trust *t, slice account);
+/* Returns whether `account` is in the list of pinned accounts, or no such list is configured. */
+bool trust_allows_account(const struct trust *t, slice account);
 /* Returns the sentinel, borrowed from `t`, or NULL if there is none. */
 struct jwt *trust_sentinel(const struct trust *t);
 /* Returns the sentinel's text, which lives as long as `t`, or an empty slice. */

@@ -21,7 +21,7 @@ enum { VERSION = 4, HEAD = VERSION + KEM_TEXT + CURVE, IV = 12, TAG = 16, SIGNER
 static_assert(HEAD + SIGNATURE + TAG == XKEY_X_WING_MORE);
 
 #define KEM "ML-KEM-768"
-/* HPKE's version, and the numbers of the three algorithms. */
+/* HPKE's version label and suite_id, which has the IDs of the KEM, KDF and AEAD. */
 #define SUITE "HPKE-v1HPKE\x64\x7a\x00\x01\x00\x02"
 
 /* ---- keys ---- */
@@ -58,7 +58,7 @@ static bool derive_keys(const uint8_t secret[CODEC_NKEY_KEY], struct own_keys *k
     struct nkey_public signer;
     size_t len = KEM_KEY;
     *k = (struct own_keys){.signer = {.kind = CODEC_NKEY_SERVER, .alg = NKEY_ML_DSA_44},
-                           .public = {CODEC_NKEY_CURVE, NKEY_X_WING, nkey_raw_size(NKEY_X_WING), {}}};
+                           .public = {CODEC_NKEY_CURVE, NKEY_X_WING, nkey_public_key_size(NKEY_X_WING), {}}};
     EVP_MD_CTX *shake = EVP_MD_CTX_new();
     const bool ok =
         hkdf(extract, slice_make(secret, CODEC_NKEY_KEY), SLICE_LIT("NATS nkeys XPQW seed v1"), root, HASH) &&
@@ -73,7 +73,7 @@ static bool derive_keys(const uint8_t secret[CODEC_NKEY_KEY], struct own_keys *k
     k->kem = ok ? nkey_generate(KEM, slice_make(k->expanded, KEM_SEED)) : NULL;
     if (k->kem == NULL || EVP_PKEY_get_raw_public_key(k->kem, k->public.raw, &len) != 1 ||
         crypto_scalarmult_base(k->public.raw + KEM_KEY, k->expanded + KEM_SEED) != 0 ||
-        !nkey_derive(&k->signer, &signer))
+        !nkey_derive_public_key(&k->signer, &signer))
         return false;
     memcpy(k->public.raw + SIGNER_AT, signer.raw, signer.len);
     return true;
@@ -86,7 +86,7 @@ static void wipe_keys(struct own_keys *k)
     ERR_clear_error();
 }
 
-bool xwing_public(const uint8_t own[CODEC_NKEY_KEY], struct nkey_public *out)
+bool xwing_derive_public_key(const uint8_t own[CODEC_NKEY_KEY], struct nkey_public *out)
 {
     struct own_keys k;
     const bool ok = derive_keys(own, &k);
@@ -116,9 +116,9 @@ static bool labeled_kdf(slice key, const char *label, slice text, uint8_t *out, 
                     : hkdf(EVP_KDF_HKDF_MODE_EXPAND_ONLY, key, codec_out_slice(&all), out, len);
 }
 
-/* Derives the rest of the session from its shared secrets. `head` is the start of the sealed message. */
-static bool schedule(struct session *s, const uint8_t head[HEAD], const struct nkey_public *sender,
-                     const struct nkey_public *recipient)
+/* Runs HPKE's key schedule on the shared secrets. `head` is the start of the encrypted message. */
+static bool run_key_schedule(struct session *s, const uint8_t head[HEAD], const struct nkey_public *sender,
+                             const struct nkey_public *recipient)
 {
     uint8_t room[4 * HASH + 8], digests[2][NKEY_DIGEST_MAX], context[1 + 2 * HASH] = {}, chain[3][HASH];
     struct codec_out text = codec_out_on(room, sizeof room);
@@ -150,8 +150,8 @@ static bool schedule(struct session *s, const uint8_t head[HEAD], const struct n
 /* ---- messages ---- */
 
 /* Encrypts or decrypts `len` bytes in place, and writes or checks the tag that follows them. */
-static bool run_cipher(const struct session *s, const uint8_t head[HEAD], uint8_t *data, size_t len,
-                       bool seals)
+static bool run_aes_gcm(const struct session *s, const uint8_t head[HEAD], uint8_t *data, size_t len,
+                        bool seals)
 {
     int n;
     EVP_CIPHER_CTX *ctx = len > INT_MAX ? NULL : EVP_CIPHER_CTX_new();
@@ -171,8 +171,8 @@ static bool hash_message(struct session *s, slice plain)
     return EVP_Digest(slice_ptr(plain), plain.len, s->signed_part + HASH, NULL, EVP_sha256(), NULL) == 1;
 }
 
-/* Derives the shared secrets for the peer. Writes the ML-KEM ciphertext and the ephemeral key, from which the
- * peer derives them too, after the version in `head`. */
+/* Derives the shared secrets for `peer`. Writes the ML-KEM ciphertext and the ephemeral X25519 key to `head`,
+ * after the version. */
 static bool encapsulate(struct session *s, const struct nkey_public *peer, uint8_t head[HEAD])
 {
     uint8_t ephemeral[CURVE];
@@ -207,15 +207,15 @@ bool xwing_seal(const uint8_t own[CODEC_NKEY_KEY], const struct nkey_public *pee
     struct session s;
     uint8_t room[NKEY_SIG_MAX];
     memcpy(to, XKEY_X_WING_VERSION, VERSION);
-    bool ok = derive_keys(own, &k) && encapsulate(&s, peer, to) && schedule(&s, to, &k.public, peer) &&
-              hash_message(&s, plain) &&
+    bool ok = derive_keys(own, &k) && encapsulate(&s, peer, to) &&
+              run_key_schedule(&s, to, &k.public, peer) && hash_message(&s, plain) &&
               nkey_sign_for_purpose(&k.signer, NKEY_FOR_SEALING,
                                     slice_make(s.signed_part, sizeof s.signed_part), room)
                       .len == SIGNATURE;
     if (ok) {
         memcpy(to + HEAD, room, SIGNATURE);
         memcpy(to + HEAD + SIGNATURE, slice_ptr(plain), plain.len);
-        ok = run_cipher(&s, to, to + HEAD, SIGNATURE + plain.len, true);
+        ok = run_aes_gcm(&s, to, to + HEAD, SIGNATURE + plain.len, true);
     }
     OPENSSL_cleanse(&s, sizeof s);
     wipe_keys(&k);
@@ -232,8 +232,8 @@ bool xwing_open(const uint8_t own[CODEC_NKEY_KEY], const struct nkey_public *pee
     memcpy(to, sealed.ptr + HEAD, sealed.len - HEAD);
     const bool ok =
         derive_keys(own, &k) && decapsulate(&s, &k, sealed.ptr) &&
-        schedule(&s, sealed.ptr, peer, &k.public) &&
-        run_cipher(&s, sealed.ptr, to, SIGNATURE + plain.len, false) && hash_message(&s, plain) &&
+        run_key_schedule(&s, sealed.ptr, peer, &k.public) &&
+        run_aes_gcm(&s, sealed.ptr, to, SIGNATURE + plain.len, false) && hash_message(&s, plain) &&
         nkey_verify_raw(&signer, NKEY_FOR_SEALING, slice_make(s.signed_part, sizeof s.signed_part),
                         slice_make(to, SIGNATURE));
     if (ok)

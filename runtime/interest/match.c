@@ -26,9 +26,9 @@ struct stamp {
     unsigned stripe;
 };
 
-/* Describes the subjects for which the last tree walk would have found the same patterns: those with its
- * prefix, its suffix and as many tokens between them. Acks, replies to one inbox and the keys of one bucket
- * come in such bursts, and each of them is too rare for the cache. */
+/* Describes the subjects that would match the same patterns as the last tree walk: those with the same
+ * prefix, suffix and number of tokens. That saves walks in bursts of acks, replies to one inbox, or keys of
+ * one bucket, where no single subject repeats often enough for the cache. */
 struct last_walk {
     struct stamp stamp;
     size_t prefix_len; /* 0: none */
@@ -284,7 +284,8 @@ static void describe_walk(struct last_walk *last, const struct tree_walk *w, sli
     last->tokens = count_tokens(slice_from(slice_first(subject, to), from));
 }
 
-/* Fills sc->walk and sc->last for a subject without empty tokens. */
+/* Finds the tree's patterns that match a subject without empty tokens, and stores them in sc->walk. Records
+ * in sc->last which other subjects can reuse that result. */
 static void walk(struct sublist *sl, slice subject, struct sublist_scratch *sc)
 {
     struct last_walk *last = &sc->last;
@@ -467,7 +468,7 @@ static void push_member(struct sublist_result *res, uint32_t *total, struct sub 
 {
     enum {
         WEIGHTED_MAX = 1 << 20
-    }; /* Peers choose the weights, so weights are ignored beyond WEIGHTED_MAX slots. */
+    }; /* Peers control the weights, so beyond WEIGHTED_MAX slots each member gets only one. */
     const uint32_t places = *total < WEIGHTED_MAX ? s->weight : 1;
     grow((void **)&res->members, &res->member_cap, (uint64_t)*total + places, sizeof(struct sub *));
     for (uint32_t i = 0; i < places; i++)

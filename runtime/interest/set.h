@@ -93,8 +93,8 @@ struct word_change {
     uint64_t after;
 };
 
-/* Adds `s` to the set in `*word`. The caller then publishes the new `*word`, which is often unchanged. It
- * needs link.at.hash and link.at.local of `s`. `seed` is for the hashes of queue names. */
+/* Adds `s` to a subject's subscriptions, the tagged pointer `*word`. The caller then publishes `*word`, often
+ * unchanged. link.at.hash and link.at.local of `s` must be set. `seed` hashes queue names. */
 void word_add(uint64_t *word, struct sub *s, uint64_t seed, struct epoch_reader *r,
               struct word_change *change);
 

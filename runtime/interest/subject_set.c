@@ -266,10 +266,10 @@ static const struct entry *find_entry_for_queue(const struct ends *e, slice queu
     return e->plain;
 }
 
-/* `is_open` says that a ">" of the pattern has matched the node's token, so that all entries from here on
- * overlap it. The recursion is bounded like that of node_ask. */
-static const struct entry *find_overlapping_entry_under_node(const struct node *n, slice rest, bool is_open,
-                                                             slice queue)
+/* `is_open` means that the pattern has reached its ">", so every entry at or below `n` overlaps it. The
+ * recursion is bounded by the number of tokens in an entry. */
+static const struct entry *find_overlap_in_subtree(const struct node *n, slice rest, bool is_open,
+                                                   slice queue)
 {
     slice token = SLICE_EMPTY;
     const bool more = !is_open && codec_subject_token(&rest, &token);
@@ -286,20 +286,19 @@ static const struct entry *find_overlapping_entry_under_node(const struct node *
         end = at + found;
     }
     for (; e == NULL && at < end; at++)
-        e = find_overlapping_entry_under_node(n->children[at], rest, is_open, queue);
-    return e == NULL && n->star != NULL ? find_overlapping_entry_under_node(n->star, rest, is_open, queue)
-                                        : e;
+        e = find_overlap_in_subtree(n->children[at], rest, is_open, queue);
+    return e == NULL && n->star != NULL ? find_overlap_in_subtree(n->star, rest, is_open, queue) : e;
 }
 
 slice subject_set_find_overlap(const struct subject_set *set, slice pattern, slice queue)
 {
-    const struct entry *e = find_overlapping_entry_under_node(set->root, pattern, false, queue);
+    const struct entry *e = find_overlap_in_subtree(set->root, pattern, false, queue);
     return e == NULL ? SLICE_EMPTY : slice_make(e->bytes, e->subject_len);
 }
 
 bool subject_set_overlaps(const struct subject_set *set, slice pattern, slice queue)
 {
-    return find_overlapping_entry_under_node(set->root, pattern, false, queue) != NULL;
+    return find_overlap_in_subtree(set->root, pattern, false, queue) != NULL;
 }
 
 slice subject_set_find(const struct subject_set *set, slice subject, slice queue)

@@ -48,7 +48,7 @@ slice subject_set_find_if(const struct subject_set *set, slice subject, slice qu
                           bool (*fits)(slice entry, slice subject));
 
 struct codec_out;
-/* Appends a space and the pattern of each entry. Queues count as in subject_set_overlaps. */
+/* Appends a space and the pattern of each entry, except of those for a queue group other than `queue`. */
 void subject_set_write_patterns(const struct subject_set *set, slice queue, struct codec_out *out);
 
 #endif

@@ -75,8 +75,8 @@ struct sub {
     uint8_t bytes[]; /* subject, sid; of a member the length of the queue's name (uint32_t) and the name */
 };
 
-/* A new subscription, in no sublist yet; queue may be empty. Returns NULL if a length is above SUB_LEN_MAX.
- * The target is not touched. */
+/* Creates a subscription that is in no sublist yet. `queue` may be empty, and `target` is only stored.
+ * Returns NULL if a length exceeds SUB_LEN_MAX. */
 struct sub *sub_new(slice subject, slice queue, slice sid, struct sub_target *target);
 
 /* Of a subscription that was never inserted, or whose insert failed. */
@@ -177,11 +177,11 @@ bool sublist_replay_step(struct sublist *sl, struct sublist_scan *scan, struct e
 int sublist_insert(struct sublist *sl, struct epoch_reader *r, struct sub *s);
 
 /* [online reader] Prefetches the slot that inserting or removing a literal subscription to `subject` will
- * read. In a large sublist that cache miss costs more than the rest of the change, unless it overlaps with
- * others: call this for up to SUBLIST_PREFETCH_MAX subjects, and then make their changes. */
+ * read. In a large sublist that cache miss dominates the change. So that the misses overlap, call this for up
+ * to SUBLIST_PREFETCH_MAX subjects before changing any of them. */
 void sublist_prefetch(const struct sublist *sl, slice subject);
-/* [online reader] Like sublist_prefetch, for several subscriptions that are not SUB_REMOTE. The sublist's
- * callback for changes of interest may prefetch too. */
+/* [online reader] Calls sublist_prefetch for the subjects of several subscriptions that are not SUB_REMOTE.
+ * It also calls the callback of sublist_set_prefetch, if there is one. */
 void sublist_prefetch_local(struct sublist *sl, const slice *subjects, size_t count);
 
 /* [any] Take out and retire: the memory is freed when no reader can see it. `s` must be in. O(tokens). */
@@ -226,15 +226,14 @@ void sublist_scratch_free(struct sublist_scratch *sc);
  */
 uint64_t sublist_scratch_cached(const struct sublist_scratch *sc);
 
-/* [the scratch's loop, online] Everything that matches `subject`, whose tokens are taken literally (`foo.*`
- * published is matched by the pattern `foo.*`, not by `foo.bar`). A subject with an empty token matches
- * nothing. Subs with the same queue name on different patterns form one group. No order is promised. The
- * subs may be used until epoch_leave, the arrays until the next match into the same result; neither the
- * arrays nor the counts may be changed. */
+/* [the scratch's loop, online] Finds the subscriptions that match `subject`, in any order. Its tokens are
+ * literal: a published `foo.*` matches the pattern `foo.*`, but not `foo.bar`. A subject with an empty token
+ * matches nothing. Subs with the same queue name form one group, whatever their patterns. The subs are valid
+ * until epoch_leave, and the arrays until the next match into `res`. The result is read-only. */
 void sublist_match(struct sublist *sl, slice subject, struct sublist_scratch *sc, struct sublist_result *res);
 
-/* Does what sublist_match does, for a valid subject without a literal subscription. For any other, it returns
- * false and leaves the result unusable until the next match. */
+/* Like sublist_match, but only for a valid subject that has no literal subscription. For any other subject it
+ * returns false, and `res` is invalid until the next match. */
 bool sublist_match_pattern_only(struct sublist *sl, slice subject, struct sublist_scratch *sc,
                                 struct sublist_result *res);
 /* Returns true only if the result of that call is also right for this subject. The scratch must not have been
@@ -285,15 +284,15 @@ typedef void (*sublist_watch_fn)(void *ctx, bool interest);
 
 struct sublist_watch;
 
-/* [any] Watch a literal subject: subscriptions on exactly this one count, not patterns that match it; plain
- * ones, or with a non-empty `queue` the members of that group. `*now` gets the present state, `fn` every
- * change after it. NULL when the subject is no valid literal.
- * A sub that was only marked closed counts until it is removed. */
+/* [any] Watches for subscriptions on exactly this literal subject; wildcards do not count. It watches
+ * non-queue ones, or the members of `queue` if that is not empty. A closed sub counts until it is removed.
+ * *now is set to whether any exists, and `fn` is called for each later change. Returns NULL if the subject is
+ * not a valid literal. */
 struct sublist_watch *sublist_watch_new(struct sublist *sl, slice subject, slice queue, sublist_watch_fn fn,
                                         void *ctx, bool *now);
 
-/* [any] Calls `fn` with true after each subscription that is added, whatever its subject. Every subscription
- * pays for such a watch, so keep it briefly. */
+/* [any] Calls `fn` with true after each new subscription, whatever its subject. This slows down every
+ * insertion, so end the watch soon. */
 struct sublist_watch *sublist_watch_additions(struct sublist *sl, sublist_watch_fn fn, void *ctx);
 
 /* [any] After it returns `fn` is not called any more. */

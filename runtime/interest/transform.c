@@ -222,7 +222,7 @@ enum transform_function transform_token(slice token, slice *args)
     return TRANSFORM_WILDCARD;
 }
 
-/* An account-hash function that reaches compilation is misplaced: elsewhere it was replaced before. */
+/* Where account-hash is allowed, it is replaced before this point. So here it gets a specific error text. */
 static const char *unknown_function_error(slice token)
 {
     static const char name[] = "account-hash";

@@ -2,7 +2,7 @@
  *
  * Each part of the table is implemented in the directory of runtime/mqtt/ with the same name. The table is
  * constant and complete, also on a server without an MQTT listener, which still passes MQTT's messages on.
- * The inline tests at the end keep most calls off the path of a plain message.
+ * The inline checks at the end keep most calls off the path of a plain message.
  *
  * A hook runs on the thread that owns its first argument, online, unless it is marked [any]. It keeps no
  * pointer to a message.
@@ -52,23 +52,25 @@ struct mqtt_capture {
 };
 
 struct mqtt_stream {
-    /* The copies of republished messages (mqtt/stream/republish.c). All zero unless the stream leads. */
+    /* Tracks the stored copies of republished messages (mqtt/stream/republish.c). Zero on a follower. */
     struct mqtt_copies {
         bool is_loaded;  /* FACT_UNCOPIED has been read under this leader, and since the last rollback. */
-        uint64_t losses; /* the result of stream_losses when FACT_UNCOPIED was read */
-        uint64_t from;   /* The last recorded or proposed value of FACT_UNCOPIED, or 0 if there is none. */
+        uint64_t losses; /* how often the stream had been rolled back when FACT_UNCOPIED was read */
+        uint64_t from;   /* The first sequence whose copy lacks a PubAck, as in FACT_UNCOPIED; or 0. */
         struct seqset unconfirmed;
-        /* A *pass* sends the unconfirmed copies from `next` up to `through` again. */
+        /* A *pass* resends to $MQTT_msgs the unconfirmed messages from sequence `next` up to `through`. */
         uint64_t next, through;
-        /* The number of PubAcks that resending waits for. Without them it continues at `send_at`. */
+        /* The number of PubAcks that must arrive before more copies are resent. If they do not arrive, the
+         * resending resumes at `send_at`. */
         unsigned awaited;
         int64_t send_at, record_at;
     } copies;
     uint64_t drain_ceiling; /* The size up to which mqtt/stream/drain.c lets the stream grow; 0: not set. */
-    uint64_t refusals;      /* The captured messages that the stream has refused since it was opened. */
+    uint64_t refusals;      /* the MQTT publishes that the stream has refused since it was opened */
 };
 
-/* The last writes of publishers (mqtt/queues/numbers.h), and when the idle ones are next forgotten. */
+/* The sequence number of each MQTT publisher's last write, by which a stream recognizes repeated and
+ * reordered writes (mqtt/queues/numbers.h). The stream forgets idle publishers at `sweep_at`. */
 struct mqtt_writers {
     struct table numbers;
     int64_t sweep_at;
@@ -76,10 +78,11 @@ struct mqtt_writers {
 
 struct mqtt_hosted {
     struct hosted_queues *queues; /* NULL unless the stream is $MQTT_msgs. */
-    struct sub *copied;           /* Receives the replies to the stream's copies, from the first one on. */
-    /* Orders retained values; only in $MQTT_rmsgs (mqtt/queues/retained_fence.h). */
+    struct sub *copied;           /* Gets PubAcks for republished copies; NULL until the first. */
+    /* Only in $MQTT_rmsgs: the recent writers of each topic, to refuse late writes
+     * (mqtt/queues/retained_fence.h). */
     struct mqtt_writers fence;
-    /* The publishers whose messages the stream has captured in the leadership that began at `led_since`. */
+    /* The MQTT publishers that have written to this stream since this server became leader (`led_since`). */
     struct mqtt_writers publishers;
     int64_t led_since;
 };
@@ -88,51 +91,53 @@ struct mqtt_hosted {
 
 enum mqtt_ingress {
     MQTT_INGRESS_TAKE,
-    MQTT_INGRESS_IGNORE, /* The message has QoS 2, and another domain stores it until its PUBREL. */
-    /* The Response Topic may have been chosen outside this account, so the message gets MQTT_UNVOUCHED. */
+    MQTT_INGRESS_IGNORE, /* The stream ignores this QoS 2 message, which is staged for another domain. */
+    /* The stream stores the message with a header that marks its Response Topic as untrusted. */
     MQTT_INGRESS_MARK,
 };
 
 struct mqtt_hooks {
     struct {
-        /* Does what the peer's `send` does, for a message that announces a stored copy or has from->capture.
-         * Returns false on allocation failure too. */
+        /* Sends a message to a peer, after adding the PubAck request in from->capture, or correcting headers
+         * that wrongly announce a stored copy. Returns false if sending or an allocation fails. */
         bool (*send)(struct delivery *, struct origin *from, struct account *,
                      const struct delivery_frame *to, struct message *);
-        /* Takes another server's message that announces a stored copy. If its reply subject is a request for
-         * a PubAck, that moves into `room`, to which from->capture then points. */
+        /* Handles a peer's message whose headers say that it has a stored copy. If its reply subject is a
+         * request for a PubAck, moves that request into `room` and points from->capture at it. */
         void (*receive)(struct origin *from, struct message *, struct mqtt_capture *room);
-        /* Returns whether the stored messages of `from` reach `to` through a forwarding queue, so that an
-         * import must not carry them. */
+        /* Returns whether the stored messages of `from` reach `to` through a forwarding queue. If so, an
+         * import must not deliver them as well. */
         bool (*is_followed)(struct delivery *, struct account *from, const struct account *to);
-        /* These return whether a live message still has its stored copy after an import. `local` and
-         * `unmapped` are the imported subjects. The hook for services also stores a response's copy. */
+        /* These return whether MQTT sessions beyond an import also get a stored copy of a live message that
+         * crosses it. `local` is the subject after a stream import, `unmapped` that after a service import
+         * but before mappings. For a service's response, the second stores the copy if necessary. */
         bool (*copy_crosses_stream)(struct delivery *, const struct account *importer,
                                     const struct stream_import *, slice subject, slice local);
         bool (*copy_crosses_service)(struct delivery *, const struct crossing *, slice unmapped,
                                      const struct message *);
         /* [any] Returns a reply subject's encrypted last token (mqtt/delivery/sealed.h), or nothing. */
         slice (*sealed_token)(slice subject);
-        /* Records a response to an encrypted reply subject that has no stored copy. `is_last` ends the
-         * series. */
+        /* Records a response that has no stored copy and was sent to an encrypted reply subject. `is_last`
+         * says that no more responses follow. */
         void (*note_response)(struct delivery *, struct account *responder, const struct answer *,
                               slice subject, bool is_last);
     } delivery;
 
     struct {
-        /* put_site adds to the INFO or CONNECT line in `out` the hash of this server's site, or of the other
-         * domain that stores its sessions. The next hook parses those hashes from the peer's line. */
+        /* put_site adds a hash to the INFO or CONNECT line in `out`. An MQTT site sends the hash of its
+         * server or cluster name. A server whose sessions are stored in another domain sends the hash of that
+         * domain's name. take_site parses those hashes from the peer's line. */
         void (*put_site)(const struct leaf *, struct codec_out *out);
         void (*take_site)(struct leaf *, slice json);
         void (*set_domain)(struct leaf *, slice domain);
-        /* [any] Returns whether the dialling side is a cluster that is a site on this connection. */
+        /* [any] Returns whether the side that dialled is a leaf cluster that acts as a site. */
         bool (*has_cluster_site)(const struct leaf *);
         /* Ends MQTT's use of a closing connection. Call it before the peer's interest is dropped. */
         void (*close)(struct leaf *);
 
         /* The hooks from here to `divert` are only for a subject that mqtt_owns_subject accepts. */
 
-        /* [any] Returns the count to advertise to the peer, where this side has `count` subscriptions. */
+        /* [any] Returns the subscription count to advertise to the peer, given this side's real `count`. */
         uint64_t (*interest_to_peer)(const struct leaf *, slice subject, slice queue, uint64_t count);
         /* Returns whether the peer's new subscription must be ignored. */
         bool (*refuses_interest)(struct leaf *, slice subject);
@@ -141,28 +146,31 @@ struct mqtt_hooks {
         /* [any] Authorizes a message and sends it to the peer, as delivery_ops.send does. */
         bool (*send)(struct delivery *, struct origin *from, struct account *,
                      const struct delivery_frame *to, struct message *);
-        /* Authorizes the peer's message. A refused delivery is replaced by a placeholder in `room`. Returns
-         * false if the message is refused, or MQTT has consumed it. */
+        /* Authorizes the peer's message. Returns false if it is refused, or MQTT has consumed it. A refused
+         * delivery to an MQTT session is not dropped, but replaced by a placeholder in `room`. */
         bool (*admit)(struct leaf *, struct delivery *, struct origin *from, struct message *,
                       struct placeholder *room);
-        /* Returns true if a bridge has taken the peer's message. Otherwise a relay may set *reply to a new
-         * reply subject, which the caller frees. `sent` is the subject before the mappings. */
+        /* Returns true if this connection is a bridge and has published the hub's message itself. Otherwise
+         * it offers the message to the account's relay, which may set *reply to a subject that replaces the
+         * message's reply subject. The caller frees it. `sent` is the subject before the mappings. */
         bool (*divert)(struct leaf *, struct delivery *, const struct origin *from, slice sent,
                        const struct message *, char **reply);
 
-        /* Call it after mapping a peer's message that announces a stored copy or has from->capture. Returns
-         * true if the new subject has no stored copy. If that subject is empty, drop the message. */
+        /* Call it after the subject mappings, for a peer's message that has a stored copy or from->capture.
+         * Returns true if no stored copy exists for the mapped subject. If the message's subject is empty
+         * afterwards, the caller must drop the message. */
         bool (*note_mapping)(struct leaf *, struct delivery *, struct origin *from, slice sent,
                              struct message *);
-        /* Calls leaf_publish for a message with a stored copy, and makes the copy that a mapping needs. */
+        /* Publishes a peer's message by leaf_publish. If a mapping has changed its subject, this also stores
+         * a copy under the new subject. `lacks_copy` is the result of `note_mapping`. */
         void (*publish)(struct leaf *, struct delivery *, struct origin *from, slice sent, struct message *,
                         bool lacks_copy);
     } leaf;
 
     struct {
-        /* [any] Returns whether the deny list forbids a client to use this subject below "$MQTT.". */
+        /* [any] Returns whether a client's deny list forbids this subject below "$MQTT.". */
         bool (*forbids)(const struct permissions *, slice subject);
-        /* [any] Narrows a purge's filter so that it matches only topics' messages, and no queue state. */
+        /* [any] Narrows a purge's filter so that it matches only MQTT messages, and not the queues' state. */
         slice (*purge_filter)(slice filter);
     } queues;
 
@@ -171,56 +179,60 @@ struct mqtt_hooks {
         bool (*may_exceed_limit)(const struct incoming *);
         /* Returns whether the message may use the space that a full disk keeps for acks and deletions. */
         bool (*may_use_headroom)(const struct incoming *);
-        /* Call it after a reservation in the account's quota has succeeded, while `drain_ceiling` is set. */
+        /* Ends the stream's overdraft (`drain_ceiling`) if the server has room again. Call it during an
+         * overdraft, after a reservation in the account's quota has succeeded. */
         void (*note_room)(struct stream *);
-        /* Returns for how long $MQTT_msgs treats a repeat of this ID as a duplicate, if it has the ID. */
+        /* Returns the duplicate window that $MQTT_msgs applies to this message ID. */
         int64_t (*id_window)(const struct incoming *, slice id);
-        /* Counts an error reply. Returns true if it has written the reply to `out`, in MQTT's own form. */
+        /* Counts a refused publish. Returns true if it has written an MQTT-specific error reply to `out`. */
         bool (*refuse)(struct stream *, slice reply, const struct js_failure *, struct codec_out *out);
 
-        /* [leader] Records that a republished copy may be missing, if the message will need one. Call it
-         * before the message is proposed or stored, and for an atomic batch while that is admitted. */
+        /* [leader] If the message will be republished with a stored copy, records that this copy may be
+         * missing (FACT_UNCOPIED), so that a new leader resends it. Call it before the message is proposed or
+         * stored, and for an atomic batch during admission. */
         void (*prepare_copy)(const struct incoming *);
-        /* Republishes the new message to `to` once `mark` is durable, with a stored copy if it needs one.
-         * Returns true if $MQTT_msgs sends the PubAck in this stream's place. */
+        /* Republishes the new message to `to` once the write position `mark` is durable, with a stored copy
+         * if it needs one. Returns true if $MQTT_msgs sends the PubAck in this stream's place. */
         bool (*republish)(const struct incoming *, slice to, const struct store_msg *, uint64_t last,
                           uint64_t mark);
-        /* Resends the stored copy for a duplicate of the message `seq`. Returns as `republish` does. */
+        /* For a publish that duplicates the message `seq`, sends that message's copy to $MQTT_msgs again.
+         * Returns as `republish` does. */
         bool (*republish_duplicate)(const struct incoming *, uint64_t seq);
-        /* Repeats unconfirmed copies. Returns when that is due again, or STORE_TIME_NONE. */
+        /* Resends the copies that have got no PubAck. Returns when to call it again, or STORE_TIME_NONE. */
         int64_t (*turn)(struct stream *, int64_t now);
-        /* Records which copies are confirmed, before the stream is closed. */
+        /* Before an R1 stream closes, records the first message whose copy in $MQTT_msgs has no PubAck. */
         void (*close)(struct stream *);
         void (*free)(struct stream *);
     } stream;
 
     struct {
-        /* Call `open` for a new engine, and `close` before the engine is freed. */
+        /* Call `open` when the stream has got its engine, and `close` before that engine is freed. */
         void (*open)(struct hosted_stream *);
         void (*close)(struct hosted_stream *);
-        /* Keeps the subscriptions that only a leader has. Returns false if one has failed. */
+        /* Adds or removes the subscriptions that only a leader has. Returns false if one has failed. */
         bool (*listen)(struct hosted_stream *, bool leads);
         /* Handles a message for a subscription of `listen`. Returns false to get it again after a turn. */
         bool (*serve)(struct hosted_stream *, const struct internal_msg *, int64_t now);
         void (*turn)(struct hosted_stream *, int64_t now);
         void (*find_problems)(const struct hosted_stream *, const struct finding_sink *);
 
-        /* [any] Decides on the publisher's loop if an internal stream takes, ignores or marks a message. */
+        /* [any] Decides, on the publisher's loop, what one of MQTT's streams does with a message. */
         enum mqtt_ingress (*screen)(const struct hosted_stream *, const struct delivery *,
                                     const struct origin *from, const struct message *);
-        /* [any] Appends the headers with MQTT_UNVOUCHED_LINE to `out`, and returns them. */
+        /* [any] Appends a copy of `hdr` to `out`, with the MQTT_UNVOUCHED header added, and returns `out`. */
         slice (*mark)(slice hdr, struct byte_buf *out);
-        /* Works like stream_publish, for a message with headers or a reserved stream. It may modify the
-         * publish. */
+        /* Works like stream_publish, for a message with headers or for one of MQTT's own streams. It may
+         * modify the struct stream_publish. */
         bool (*publish)(struct hosted_stream *, struct stream_publish *, int64_t now);
         /* Publishes a stored copy of a message that the stream republishes, if that is an MQTT message.
          * Returns whether the copy had a receiver. */
         bool (*copy_republished)(struct hosted_stream *, const struct stream_message *);
 
-        /* Returns false if a stream with queues must refuse messages, to keep the rest of the store free. */
+        /* Returns false if $MQTT_msgs must refuse messages, to leave storage for session records. */
         bool (*queues_admit)(struct hosted_stream *);
-        /* Returns how many bytes, up to `most`, the stream may exceed a storage limit that other streams have
-         * filled. Returns INT64_MAX if the stream may grow by `bytes` regardless of that limit. */
+        /* Returns by how many bytes, at most `most`, the stream may exceed the storage limit `limit` when
+         * other streams have used it up. Returns INT64_MAX if a write of `bytes` is allowed however full the
+         * store is. */
         int64_t (*overdraft)(const struct hosted_stream *, int64_t bytes, int64_t limit, int64_t most);
     } node;
 };
@@ -233,7 +245,8 @@ extern const struct mqtt_hooks mqtt_hooks;
 #define MQTT_HELLO "$MQTT.hello.to.all"
 /* The two ends of a leaf connection compare retained messages below this prefix (mqtt/delivery/edge.h). */
 #define MQTT_SYNC "$MQTT.sync."
-/* Marks a stored message whose Nmqtt-Reply may have been chosen by a publisher outside the account. */
+/* This header says that a stored message's Response Topic (Nmqtt-Reply) may come from a publisher outside the
+ * account. A service import then does not route responses to that topic. */
 #define MQTT_UNVOUCHED      "Nmqtt-Unvouched"
 #define MQTT_UNVOUCHED_LINE MQTT_UNVOUCHED ":1\r\n"
 /* Begins the headers of an MQTT message. Its QoS follows. */
@@ -244,7 +257,7 @@ static inline bool mqtt_owns_subject(slice subject)
     return slice_starts(reply_prefix_strip(subject), SLICE_LIT("$MQTT."));
 }
 
-/* Returns the topic's subject if this is the subject of a stored message, and otherwise an empty slice. */
+/* Returns the rest of a subject after "$MQTT.msgs.", or an empty slice if it lacks that prefix. */
 static inline slice mqtt_topic_of_stored_subject(slice subject)
 {
     const slice prefix = SLICE_LIT("$MQTT.msgs.");
@@ -265,7 +278,7 @@ static inline bool mqtt_copy_is_confirmed(slice reply)
     return reply.len > 0 && slice_starts(reply_prefix_strip(reply), SLICE_LIT("$MQTT.JSA."));
 }
 
-/* Returns whether the reply subject is an MQTT 5 Response Topic, which is for the responder alone. */
+/* Returns whether the reply subject is the message's MQTT 5 Response Topic, which must get no PubAck. */
 static inline bool mqtt_is_response_topic(slice hdr, slice reply)
 {
     slice topic;

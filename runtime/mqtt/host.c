@@ -27,18 +27,20 @@ static const struct mqtt_events events = {.session_ended = mqtt_reaper_inherit,
                                           .wants_renewed = on_wants_renewed,
                                           .needs_relay = mqtt_relay_start};
 
-/* The catalog and the replicas' subscriptions show that $MQTT_msgs exists even while it has no leader. */
+/* Returns whether this domain has a $MQTT_msgs. Its leader's subscriptions normally show that. During an
+ * election, the catalog or the replicas' marker subscriptions do. */
 static bool domain_has_mqtt_msgs_stream(struct delivery *d, struct account *a)
 {
-    return mqtt_store_has_leader_or_relay(d, a) ||
+    return mqtt_msgs_has_leader_or_relay(d, a) ||
            d->host->captures(d->host, a->name, SLICE_LIT(QUEUES_TOPICS "_")) == DELIVERY_CAPTURED ||
            mqtt_has_marker_subscription(d, a, MQTT_TARGET_REPLICA, MQTT_NO_HASH, SLICE_EMPTY);
 }
 
-/* [any loop] Stores a copy for an account without a relay. On a server without MQTT, that starts the relay.
- * Any other server publishes the copy once, and leaves retries to the publisher. */
-static bool relay_copy(struct delivery *d, struct origin *, struct account *account,
-                       const struct delivery_frame *, struct message *m)
+/* [any loop] Handles a stored copy for an account that has no relay. A server without an MQTT listener starts
+ * a relay for it. A server with a listener publishes the copy once, and only if the original's publisher
+ * awaits a PubAck, because that publisher then does the retrying. */
+static bool store_copy_without_relay(struct delivery *d, struct origin *, struct account *account,
+                                     const struct delivery_frame *, struct message *m)
 {
     struct mqtt_host *h = CONTAINER_OF((struct delivery_ops *)(uintptr_t)d->host->ops[DELIVERY_MQTT],
                                        struct mqtt_host, relay_ops);
@@ -54,8 +56,8 @@ static bool relay_copy(struct delivery *d, struct origin *, struct account *acco
         a = mqtt_account_of(h, account, &d->loop->reader);
     if (a == NULL && copy->held != NULL)
         copy->held->is_refused = true;
-    return a != NULL &&
-           (h->only_relays ? mqtt_relay_accept_copy(a, d->loop, copy) : mqtt_relay_publish_once(a, d, copy));
+    return a != NULL && (h->only_relays ? mqtt_relay_accept_copy(a, d->loop, copy)
+                                        : mqtt_relay_publish_without_retry(a, d, copy));
 }
 
 const struct delivery_ops *mqtt_host_relay_ops(const struct mqtt_host *h)
@@ -75,7 +77,7 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
     atomic_init(&h->session_expiry, settings->session_expiry);
     h->only_relays = settings->only_relays;
     h->relay_ops = mqtt_delivery_ops;
-    h->relay_ops.send = relay_copy;
+    h->relay_ops.send = store_copy_without_relay;
     if (!h->only_relays) /* A server without MQTT clients needs no random hash seed. */
         env_random(clients->env, &h->seed, sizeof h->seed);
     /* Request IDs begin at the start time, so that a late reply to the previous process matches no

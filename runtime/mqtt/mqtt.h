@@ -20,24 +20,23 @@ struct websocket_request;
 
 enum { MQTT_DOMAIN_MAX = 1023 }; /* bytes of a JetStream domain */
 
-/* The stream that captures a subject. */
+/* The stream that listens on a subject. */
 struct mqtt_captor {
     uint32_t stream;   /* the hash of its name; 0: there is none */
     bool is_certain;   /* This server knows all streams of the account. */
-    bool is_clustered; /* The stream is in a cluster, so a message for it, or the reply, can be lost. */
+    bool is_clustered; /* The stream is clustered, so a message to it or its PubAck can be lost. */
 };
 
 /* The settings of the mqtt block, apart from its listener. The strings must live as long as the host. */
 struct mqtt_settings {
-    slice site; /* The name of the site (mqtt/delivery/forward.h) that stamps retained values, or empty. */
-    bool may_extend_hub; /* This server may share $MQTT_rmsgs with a hub, which has no site name. */
+    slice site;          /* The site name, or empty. Retained messages carry its hash in a header. */
+    bool may_extend_hub; /* The server may share a hub's $MQTT_rmsgs, and omits `site` while it may. */
     bool only_relays;    /* The server has no MQTT listener, and only runs relays (publish/relay.h). */
     bool no_v5;          /* refuse MQTT 5 ("version: 3") */
     bool reject_qos2_publish, downgrade_qos2_subscribe;
     /* A publisher is not disconnected when a stream that captures its message is full or unavailable. */
     bool ack_when_stream_full;
-    const slice
-        *confirmed; /* the subjects whose acknowledgements wait for a stream of any domain or account */
+    const slice *confirmed; /* subjects whose PUBACK awaits a stream, even of another domain or account */
     size_t confirmed_count;
     int64_t ack_wait, api_timeout; /* ns */
     uint32_t max_ack_pending;
@@ -46,7 +45,7 @@ struct mqtt_settings {
     bool is_clustered;
     size_t hubs;             /* The number of leaf connections that this server dials. */
     bool is_hub;             /* This server accepts leaf connections. */
-    bool is_edge;            /* mqtt/delivery/edge.h */
+    bool is_edge;            /* This is an edge server (mqtt/delivery/edge.h). */
     int64_t replicas;        /* The number of replicas of the MQTT streams. */
     bool replicas_are_given; /* `replicas` is configured, so a stream with another count is logged */
     /* Unless `replicas_are_given`, a stream that cannot have `replicas` gets fewer, down to this number. */
@@ -66,7 +65,7 @@ struct mqtt_settings {
     int64_t consumer_inactive; /* inactive threshold of consumers in ns; 0: none */
     /* Sessions use consumers, as in the Go server, even where queues are possible. */
     bool uses_consumers;
-    bool converts_consumers; /* The sessions that have consumers get queues too. */
+    bool converts_consumers; /* Existing sessions that use consumers are converted to queues. */
     int64_t session_expiry;  /* the longest that a session lasts without a connection, in ns; 0: any time */
     slice domain;            /* the JetStream domain to use; empty: this server's */
     /* Returns true and sets *domain, which may be empty, if the account has a default domain of its own. It
@@ -81,8 +80,9 @@ struct mqtt_settings {
 struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_settings *settings);
 /* Frees the host after the loops have ended. `r` is the calling thread's epoch reader. `h` may be NULL. */
 void mqtt_host_free(struct mqtt_host *h, struct epoch_reader *r);
-/* [any] Replaces the settings after a reload. Existing consumers keep their configuration, and `alone`,
- * the form of sessions, `domain` and `server_reference` keep their initial values. */
+/* [any] Replaces the settings after a reload. Existing consumers keep their configuration. The settings
+ * `alone`, `uses_consumers`, `converts_consumers`, `domain` and `server_reference` keep their initial values.
+ */
 void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *settings);
 
 /* [each loop] Call this after a reload has replaced the users. The first loop then removes the retained
@@ -116,8 +116,8 @@ void mqtt_accept_websocket(struct mqtt_host *h, struct websocket_upgrade *d,
 /* [any] Returns how often a member of a shared subscription could not be sent one of its messages. */
 uint64_t mqtt_host_declined(const struct mqtt_host *h);
 
-/* [any] Returns the delivery operations for DELIVERY_MQTT, including the relay's `send`
- * (mqtt/delivery/edge.h). They live as long as `h`. */
+/* [any] Returns a copy of mqtt_delivery_ops that also has a `send`, which writes stored copies for an account
+ * that has no relay (mqtt/delivery/edge.h). It lives as long as `h`. */
 const struct delivery_ops *mqtt_host_relay_ops(const struct mqtt_host *h);
 
 /* The delivery operations for DELIVERY_MQTT. */

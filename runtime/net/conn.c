@@ -107,8 +107,8 @@ bool net_conn_move(struct net_conn *to, struct net_conn *from, const struct net_
     return true;
 }
 
-bool net_conn_move_unread(struct net_conn *to, struct net_conn *from, const struct net_conn_handler *handler,
-                          size_t max_pending, slice unread)
+bool net_conn_move_with_unread_input(struct net_conn *to, struct net_conn *from,
+                                     const struct net_conn_handler *handler, size_t max_pending, slice unread)
 {
     assert(unread.len > 0);
     /* `unread` may point into the input buffer of `from`, which the move frees. */

@@ -99,8 +99,9 @@ int net_conn_init(struct net_conn *c, struct net_loop *loop, struct env_pipe *pi
 bool net_conn_move(struct net_conn *to, struct net_conn *from, const struct net_conn_handler *handler,
                    size_t max_pending);
 /* Like net_conn_move, but `to` gets the `unread` bytes of `from` in the next turn, before any others. */
-bool net_conn_move_unread(struct net_conn *to, struct net_conn *from, const struct net_conn_handler *handler,
-                          size_t max_pending, slice unread);
+bool net_conn_move_with_unread_input(struct net_conn *to, struct net_conn *from,
+                                     const struct net_conn_handler *handler, size_t max_pending,
+                                     slice unread);
 /* Begin to read. */
 void net_conn_start(struct net_conn *c);
 

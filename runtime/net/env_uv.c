@@ -72,12 +72,12 @@ struct real_loop {
     uv_prepare_t turn_end;
     uv_timer_t idle_check;
     unsigned turns;       /* that have ended since `idle_check` was started */
-    struct lender lender; /* Only a worker uses this (lending.h). */
-    int64_t woken_at;     /* for a worker: when a wake-up began this turn, or 0 */
+    struct lender lender; /* Only a worker loop uses this (lending.h). */
+    int64_t woken_at;     /* When this worker loop was woken for the current turn, or 0. */
     struct borrower borrower;
-    bool wakes_workers;       /* This connection loop has woken a worker instead of borrowing its loop. */
-    bool may_borrow;          /* this connection loop runs the turn of the first worker that it wakes now */
-    struct real_loop *wanted; /* the worker whose turn this connection loop is about to run */
+    bool wakes_workers;       /* This connection loop has woken a worker loop, so it tries to borrow. */
+    bool may_borrow;          /* The next worker loop to be woken is borrowed instead. */
+    struct real_loop *wanted; /* the worker loop whose turn this connection loop is about to run */
     atomic_bool stopping;
     bool stopped;  /* `stop` has run */
     bool in_timer; /* the timer's handler runs */
@@ -170,7 +170,7 @@ static void stop_now(struct real_loop *l)
 static void take_wakeup(struct real_loop *l)
 {
     if (l->handler.is_worker && l->woken_at == 0)
-        l->woken_at = lending_now();
+        l->woken_at = lending_monotonic_time_ns();
     if (wakeup_take(&l->wakeup) && l->handler.wake != NULL)
         l->handler.wake(l->ctx);
     if (atomic_load(&l->stopping))
@@ -209,7 +209,7 @@ static void on_idle_check(uv_timer_t *t)
         l->env->on_idle();
 }
 
-/* Runs a worker's turn on a connection loop's thread. `stop` is left to the worker's own thread. */
+/* Runs a worker loop's turn on a connection loop's thread. Only the loop's own thread may call `stop`. */
 static int run_borrowed_turn(struct lender *lender)
 {
     struct real_loop *l = CONTAINER_OF(lender, struct real_loop, lender);
@@ -221,19 +221,19 @@ static int run_borrowed_turn(struct lender *lender)
     return atomic_load(&l->stopping) ? 0 : uv_backend_timeout(&l->uv);
 }
 
-/* Lets connection loops run this worker's turns while it waits (lending.h). Returns whether it did. */
+/* Lends this worker loop to connection loops while it waits (lending.h). Returns whether it did. */
 static bool lend_worker_loop(struct real_loop *l)
 {
     if (l->woken_at == 0 && l->lender.last_turn == 0)
         return false;
-    int64_t now = lending_now();
+    int64_t now = lending_monotonic_time_ns();
     if (l->woken_at != 0)
         lender_record_turn(&l->lender, l->woken_at, now);
     l->woken_at = 0;
     if (!lender_should_lend(&l->lender, now))
         return false;
     uv_update_time(&l->uv);
-    lender_wait_while_lending(&l->lender, uv_backend_fd(&l->uv), uv_backend_timeout(&l->uv));
+    lender_lend_loop_until_event(&l->lender, uv_backend_fd(&l->uv), uv_backend_timeout(&l->uv));
     uv_update_time(&l->uv);
     return true;
 }
@@ -255,7 +255,7 @@ static void on_turn_end(uv_prepare_t *p)
         uv_idle_start(&l->wake_again, on_wake_again);
 }
 
-/* Runs a connection loop on a worker's thread, while the loop's own thread is stuck in that worker's turn. */
+/* Runs a connection loop on a worker loop's thread, while a borrowed turn blocks the connection thread. */
 static void run_borrowers_loop(struct borrower *b)
 {
     struct real_loop *l = CONTAINER_OF(b, struct real_loop, borrower);
@@ -265,8 +265,8 @@ static void run_borrowers_loop(struct borrower *b)
         l->handler.turn_end(l->ctx);
 }
 
-/* Ends the turn outside of libuv, where a worker's thread can take over, and then runs that worker's turn. */
-static void end_turn_and_run_worker_turn(struct real_loop *l)
+/* Ends the turn, then borrows a worker loop. This runs outside uv_run, so another thread can run `l`. */
+static void end_turn_and_borrow_worker_loop(struct real_loop *l)
 {
     wakeup_note_awake(&l->wakeup);
     l->may_borrow = true;
@@ -277,7 +277,7 @@ static void end_turn_and_run_worker_turn(struct real_loop *l)
     if (worker == NULL)
         return;
     own_connection_loop = NULL;
-    lender_run_or_wake_worker(&worker->lender, &l->borrower);
+    lender_borrow_or_wake(&worker->lender, &l->borrower);
     own_connection_loop = l;
 }
 
@@ -302,10 +302,10 @@ static void loop_main(void *arg)
     if (l->handler.start != NULL)
         l->handler.start(l->ctx);
     own_connection_loop = l->handler.is_worker ? NULL : l;
-    /* Leaving libuv after each turn costs 100 instructions, so only a loop that wakes workers does it. */
+    /* Leaving libuv after each turn costs 100 instructions, so only a loop that may borrow does it. */
     while (uv_run(&l->uv, l->wakes_workers ? UV_RUN_ONCE : UV_RUN_DEFAULT) != 0) {
         if (l->wakes_workers && !l->stopped)
-            end_turn_and_run_worker_turn(l);
+            end_turn_and_borrow_worker_loop(l);
     }
 }
 

@@ -11,7 +11,7 @@
 #define TICK (LENDING_TICK_MS * MS)
 
 enum {
-    TURNS_MAX = 2, /* worker turns in a row on a connection thread; the second serves late arrivals */
+    TURNS_MAX = 2, /* the most borrowed turns in a row; the second serves tasks posted meanwhile */
     WEIGHT = 16,   /* A turn moves a moving average by 1/WEIGHT of the difference. */
 };
 
@@ -20,7 +20,7 @@ static int64_t least(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-int64_t lending_now(void)
+int64_t lending_monotonic_time_ns(void)
 {
     struct timespec t;
     clock_gettime(CLOCK_MONOTONIC, &t);
@@ -49,7 +49,8 @@ void lender_destroy(struct lender *l)
     pthread_mutex_destroy(&l->lock);
 }
 
-/* The samples are capped, so that one pause or one preempted turn does not end the lending of the loop. */
+/* Updates the moving averages of a turn's length and of the gap between turns. Each sample is capped, so that
+ * one pause or one preempted turn does not end the lending of the loop. */
 void lender_record_turn(struct lender *l, int64_t began, int64_t now)
 {
     l->usual_gap += (least(began - l->last_turn, 2 * TICK) - l->usual_gap) / WEIGHT;
@@ -57,7 +58,7 @@ void lender_record_turn(struct lender *l, int64_t began, int64_t now)
     l->last_turn = now;
 }
 
-/* A lending worker's thread wakes every LENDING_TICK_MS, so lending pays only for more frequent turns. */
+/* Lending pays only if turns come more often than LENDING_TICK_MS, at which the idle thread wakes. */
 bool lender_should_lend(const struct lender *l, int64_t now)
 {
     return l->usual_gap < TICK / 4 && l->usual_turn < LENDING_TURN_NS && now - l->last_turn < TICK / 2;
@@ -65,8 +66,8 @@ bool lender_should_lend(const struct lender *l, int64_t now)
 
 /* ---- the worker's thread ---- */
 
-/* Runs the connection loop until the worker's turn ends. The caller's lock is released meanwhile. */
-static void run_borrowers_loop(struct lender *l)
+/* Runs the borrower's connection loop until the borrowed turn ends. Releases the caller's lock meanwhile. */
+static void run_stalled_connection_loop(struct lender *l)
 {
     struct borrower *b = l->borrower;
     b->has_stand_in = true;
@@ -84,7 +85,7 @@ static void take_back(struct lender *l)
     pthread_mutex_lock(&l->lock);
     atomic_store_explicit(&l->is_open, false, memory_order_relaxed);
     if (l->borrower != NULL) {
-        int64_t end = lending_now() + LENDING_PATIENCE_NS;
+        int64_t end = lending_monotonic_time_ns() + LENDING_PATIENCE_NS;
         const struct timespec until = {.tv_sec = (time_t)(end / NS_PER_SECOND),
                                        .tv_nsec = (long)(end % NS_PER_SECOND)};
         int rc = 0;
@@ -92,16 +93,16 @@ static void take_back(struct lender *l)
             rc = pthread_cond_timedwait(&l->changed, &l->lock, &until);
     }
     if (l->borrower != NULL)
-        run_borrowers_loop(l);
+        run_stalled_connection_loop(l);
     while (l->borrower != NULL) /* The connection loop has stopped before the borrowed turn has ended. */
         pthread_cond_wait(&l->changed, &l->lock);
     pthread_mutex_unlock(&l->lock);
 }
 
-void lender_wait_while_lending(struct lender *l, int epoll_fd, int timeout_ms)
+void lender_lend_loop_until_event(struct lender *l, int epoll_fd, int timeout_ms)
 {
     struct pollfd events = {.fd = epoll_fd, .events = POLLIN};
-    int64_t now = lending_now();
+    int64_t now = lending_monotonic_time_ns();
     l->due = deadline_after_timeout(now, timeout_ms);
     while (now < l->due && lender_should_lend(l, now) && wakeup_may_sleep(l->wakeup)) {
         l->looks_at = least(l->due, now + TICK);
@@ -109,12 +110,11 @@ void lender_wait_while_lending(struct lender *l, int epoll_fd, int timeout_ms)
         pthread_mutex_lock(&l->lock);
         atomic_store_explicit(&l->is_open, true, memory_order_relaxed);
         pthread_mutex_unlock(&l->lock);
-        int ready =
-            poll(&events, 1, wait); /* After an error the loop goes on to epoll_wait, as after an event. */
+        int ready = poll(&events, 1, wait); /* An error counts as an event, and ends the lending. */
         take_back(l);
         if (ready != 0)
             return;
-        now = lending_now();
+        now = lending_monotonic_time_ns();
     }
 }
 
@@ -146,32 +146,32 @@ static void give_back(struct lender *l, struct borrower *b)
     pthread_mutex_unlock(&l->lock);
 }
 
-/* Returns false if the worker's own thread must take its loop back at once. */
-static bool run_worker_turns_on_this_thread(struct lender *l)
+/* Returns false if the worker loop's own thread must take the loop back at once. */
+static bool run_borrowed_turns(struct lender *l)
 {
     for (int turns = 0; turns < TURNS_MAX; turns++) {
-        int64_t began = lending_now();
+        int64_t began = lending_monotonic_time_ns();
         wakeup_note_awake(l->wakeup);
         int timeout_ms = l->run(l);
-        int64_t now = lending_now();
+        int64_t now = lending_monotonic_time_ns();
         lender_record_turn(l, began, now);
         l->due = deadline_after_timeout(now, timeout_ms);
         if (wakeup_may_sleep(l->wakeup))
-            return l->due > l->looks_at - MS && timeout_ms != 0; /* Timers are exact to a millisecond. */
+            return l->due > l->looks_at - MS && timeout_ms != 0; /* True if its thread wakes by due + 1 ms. */
         if (now - began > LENDING_TURN_NS)
             break;
     }
     return false;
 }
 
-void lender_run_or_wake_worker(struct lender *l, struct borrower *b)
+void lender_borrow_or_wake(struct lender *l, struct borrower *b)
 {
     if (!take(l, b)) {
         wakeup_send(l->wakeup);
         return;
     }
     struct blocking_policy *own = blocking_set_policy(NULL);
-    bool may_sleep = run_worker_turns_on_this_thread(l);
+    bool may_sleep = run_borrowed_turns(l);
     blocking_set_policy(own);
     give_back(l, b);
     if (!may_sleep)

@@ -105,7 +105,7 @@ struct net_listener *net_listener_new(struct net_loops *g, const struct net_list
     return s;
 }
 
-void net_listener_set_guard(struct net_listener *s, struct net_guard guard)
+void net_listener_set_accept_guard(struct net_listener *s, struct net_guard guard)
 {
     s->guard = guard;
 }

@@ -27,11 +27,11 @@ struct net_guard {
      * and closes the pipe. If this field is NULL, all peers are admitted. */
     bool (*admits)(const struct net_guard *, struct net_loop *, struct env_pipe *, slice *reply);
     void *ctx;
-    unsigned kind; /* The guard's owner stores the kind of port here. */
+    unsigned kind; /* The kind of listening port, for use by `admits`. */
 };
 
-/* [before it is opened] Gives the listener a copy of the guard. */
-void net_listener_set_guard(struct net_listener *s, struct net_guard guard);
+/* Gives the listener a copy of the guard. Call it before the listener is opened. */
+void net_listener_set_accept_guard(struct net_listener *s, struct net_guard guard);
 struct net_listener *net_listener_new(struct net_loops *g, const struct net_listener_handler *h, void *ctx);
 /* [first loop] Listen: 0 or -errno. *bound is the real address, with the port that the system chose for port
  * 0. */

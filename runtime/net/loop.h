@@ -12,11 +12,11 @@
  * Causality: after a read that returned bytes and before they are parsed, the loop drains its inbox, so that
  * whatever was posted before a peer could have caused those bytes is seen first.
  *
- * Workers. A loop that serves connections never waits for a disk, a name server or another thread. Work that
- * does runs on a second group, the first one's workers. These own no connections, but publish like any other
- * loop. Before a worker blocks (base/blocking.h) it passes on the outboxes and mailboxes that it has touched,
- * because nobody else would flush those until its turn ends. await.h waits for workers. A worker's turn may
- * run on the thread of a connection loop (lending.h), so a loop keeps no state in its thread. */
+ * A loop that serves connections never waits for a disk, a name server or another thread. Such work runs on a
+ * second group, the worker loops, which own no connections but can publish. Before a worker loop blocks
+ * (base/blocking.h), it passes on the outboxes and mailboxes that it has appended to, or they would stay
+ * unflushed until its turn ends. await.h waits for worker loops. A worker loop's turn may run on the thread
+ * of a connection loop (lending.h), so a loop keeps no state in its thread. */
 #ifndef NET_LOOP_H
 #define NET_LOOP_H
 

@@ -41,7 +41,7 @@ static void end_round(void *ctx)
 }
 
 /* Only a connection whose socket is full has a backlog. Any other is about to be written. */
-static size_t output_bytes_of(struct net_conn *c)
+static size_t blocked_output_bytes(struct net_conn *c)
 {
     outbox_lock(&c->out);
     size_t bytes = c->wq.head != NULL ? c->out.charged : 0;
@@ -49,16 +49,16 @@ static size_t output_bytes_of(struct net_conn *c)
     return bytes;
 }
 
-static size_t backlog_of(const struct memory_watch *w, struct net_conn *c)
+static size_t buffered_bytes(const struct memory_watch *w, struct net_conn *c)
 {
-    return output_bytes_of(c) + (w->is_link(c) ? 0 : net_conn_budgeted_input_bytes(c));
+    return blocked_output_bytes(c) + (w->is_link(c) ? 0 : net_conn_budgeted_input_bytes(c));
 }
 
 static void find_largest(struct net_loop *l, void *ctx)
 {
     struct memory_watch *w = ctx;
     for (struct net_conn *c = l->conns; c != NULL; c = c->next) {
-        size_t bytes = backlog_of(w, c), largest = atomic_load(&w->largest);
+        size_t bytes = buffered_bytes(w, c), largest = atomic_load(&w->largest);
         while (bytes > largest && !atomic_compare_exchange_weak(&w->largest, &largest, bytes)) {
         }
     }
@@ -71,13 +71,14 @@ static void close_largest(struct net_loop *l, void *ctx)
     struct net_walk walk;
     net_walk_begin(l, &walk);
     for (struct net_conn *c; atomic_load(&w->excess) > 0 && (c = net_walk_next(&walk)) != NULL;) {
-        size_t bytes = backlog_of(w, c);
+        size_t bytes = buffered_bytes(w, c);
         if (bytes <= atomic_load(&w->largest) / 8 * 7 || atomic_fetch_sub(&w->excess, (int64_t)bytes) <= 0)
             continue;
         log_limited_key(
             w->log, LOG_WRN, SLICE_LIT("memory limit"),
             "The server is near its memory limit of %lld bytes, and closes a slow %s with %zu pending bytes",
-            (long long)budget_of(w)->limit, output_bytes_of(c) > bytes / 2 ? "consumer" : "sender", bytes);
+            (long long)budget_of(w)->limit, blocked_output_bytes(c) > bytes / 2 ? "consumer" : "sender",
+            bytes);
         atomic_fetch_add(&budget_of(w)->closed, 1);
         net_conn_shed(c);
     }

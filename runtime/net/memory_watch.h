@@ -1,8 +1,8 @@
-/* memory_watch.h: measures the server's memory by a timer, and closes the connections that buffer the most
- * when memory is exhausted (base/memory_budget.h). They end as slow consumers do. Input that is still
- * arriving counts as a backlog too.
+/* memory_watch.h: measures the server's memory periodically. When memory is exhausted (base/memory_budget.h),
+ * it closes the connections that buffer the most bytes, as it would close slow consumers. Both unsent output
+ * and incompletely received input count.
  *
- * It runs on the first of the connection loops. One round visits each connection twice. */
+ * The watch runs on the first connection loop. Each search for such connections visits every one twice. */
 #ifndef NET_MEMORY_WATCH_H
 #define NET_MEMORY_WATCH_H
 
@@ -24,11 +24,11 @@ struct memory_watch {
 };
 
 /* [any] Starts a zeroed watch, if the env has a memory budget. Call it before any connection exists, and keep
- * the watch until the loops are freed. Input never closes a connection for which `is_link` is true. */
+ * the watch until the loops are freed. If `is_link` is true for a connection, only its output counts. */
 void memory_watch_start(struct memory_watch *, struct net_loops *, struct log *,
                         bool (*is_link)(const struct net_conn *));
 
-/* [loop that owns the connection] Counts only unfinished input. */
+/* [loop that owns the connection] Returns the bytes of incomplete input that count against the budget. */
 size_t net_conn_budgeted_input_bytes(const struct net_conn *);
 
 #endif

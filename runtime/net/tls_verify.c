@@ -494,8 +494,8 @@ static bool has_authority(const struct net_tls_context *ctx, const uint8_t diges
                                                sizeof *ctx->authorities, compare_digests) != NULL;
 }
 
-static bool has_all_former_authorities(const struct net_tls_context *before,
-                                       const struct net_tls_context *now)
+static bool is_every_former_ca_still_trusted(const struct net_tls_context *before,
+                                             const struct net_tls_context *now)
 {
     bool keeps = before->of_system == now->of_system;
     for (size_t i = 0; keeps && i < before->authority_count; i++)
@@ -503,8 +503,9 @@ static bool has_all_former_authorities(const struct net_tls_context *before,
     return keeps;
 }
 
-/* Returns whether `now` still has the CA of the peer's verified chain. A resumed session has no chain. */
-static bool has_authority_of_peer_chain(const struct net_tls *t, const struct net_tls_context *now)
+/* Returns whether the current TLS context, `now`, still trusts the root of the peer's chain. Returns false
+ * for a resumed session, which has no chain. */
+static bool is_peer_root_ca_still_trusted(const struct net_tls *t, const struct net_tls_context *now)
 {
     const STACK_OF(X509) *chain = SSL_get0_verified_chain(t->ssl);
     uint8_t digest[SHA256_DIGEST_LENGTH];
@@ -547,8 +548,8 @@ bool net_tls_peer_is_still_trusted(struct net_tls_context *ctx, const struct net
         return true;
     struct net_tls_context *now = net_tls_newest(ctx);
     bool trusted = now == t->ctx || !must_verify_peer_certificate(t->ctx, t) ||
-                   !must_verify_peer_certificate(now, t) || has_all_former_authorities(t->ctx, now) ||
-                   has_authority_of_peer_chain(t, now) || peer_has_chain_to_trusted_ca(t, now);
+                   !must_verify_peer_certificate(now, t) || is_every_former_ca_still_trusted(t->ctx, now) ||
+                   is_peer_root_ca_still_trusted(t, now) || peer_has_chain_to_trusted_ca(t, now);
     net_tls_context_drop(now);
     return trusted;
 }

@@ -131,7 +131,7 @@ static void settle_waiting(struct raft *r)
         if (raft_boot(r) == 0)
             ask = true;
         else if (!raft_recently_removed(r, p->id))
-            (void)raft_add_peer(r, p->id); /* After a refusal, the peer's next reply retries. */
+            (void)raft_add_peer(r, p->id); /* If this fails, the peer's next reply causes a retry. */
     }
     if (ask)
         raft_heartbeat(r);

@@ -739,7 +739,7 @@ static bool parse_snapshot(const struct raft_files *f, uint8_t *bytes, size_t le
     return out->index > 0 && raft_peers_decode(slice_make(bytes + 20, peers), &out->peers, ids);
 }
 
-/* On failure this frees the snapshot's bytes. */
+/* Decrypts the snapshot's bytes. On failure it frees them. */
 static int decrypt_snapshot(const struct raft_files *f, struct raft_snapshot_file *s)
 {
     struct byte_buf plain = {0};

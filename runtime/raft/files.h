@@ -37,7 +37,7 @@ struct raft_files {
     struct disk *disk;
     char dir[DISK_PATH_MAX - 64]; /* the group's folder */
     struct hash_key key;
-    struct raft_log_keyring *keys; /* for sealed_snapshot.h; NULL: the group is not encrypted */
+    struct raft_log_keyring *keys; /* The keys for snapshots, or NULL if the group is not encrypted. */
     struct disk_file *promise;     /* open while the group is */
     struct disk_file *commit;
     uint8_t peers_sum[STORE_SUM_SIZE]; /* of what both files of the peers hold, if `peers_known` */
@@ -126,7 +126,7 @@ int raft_files_load_snapshot(struct raft_files *f, uint64_t most, struct raft_sn
                              raft_id *ids);
 /* Written and synced; older ones are removed with raft_files_drop_snapshots. */
 int raft_files_save_snapshot(struct raft_files *f, const struct raft_snapshot_file *s);
-/* The write is an edit, so it is durable only after the storage's next group commit. */
+/* Writes the snapshot file through the journal. It is durable only after the next group commit. */
 int raft_files_write_snapshot_via_journal(const struct raft_files *f, struct storage_port *port,
                                           const struct raft_snapshot_file *s);
 /* The encoded bytes of a snapshot file, which the caller frees. Another thread may write them to disk. */

@@ -1,5 +1,5 @@
-/* in_sync.h: tells a member that is between two leaders from one that has lost its leader or lags.
- * It is called on the engine's thread. */
+/* in_sync.h: reports when a Raft member was last up to date, so that callers can distinguish a brief change
+ * of leader from lag or isolation. Call it on the engine's thread. */
 #ifndef RAFT_IN_SYNC_H
 #define RAFT_IN_SYNC_H
 

@@ -32,8 +32,7 @@ size_t raft_batches(const struct raft_entry *entries, size_t count)
     return batches;
 }
 
-struct raft_msg raft_make_next_append_message(const struct raft *r, const struct raft_entry *entries,
-                                              size_t count)
+struct raft_msg raft_make_append_message(const struct raft *r, const struct raft_entry *entries, size_t count)
 {
     struct raft_pos end = raft_end(r);
     return (struct raft_msg){.type = RAFT_MSG_APPEND,
@@ -51,7 +50,7 @@ struct raft_msg raft_make_next_append_message(const struct raft *r, const struct
 uint64_t raft_append_own(struct raft *r, const struct raft_entry *entries, size_t count)
 {
     struct raft_pos end = raft_end(r);
-    struct raft_msg msg = raft_make_next_append_message(r, entries, count);
+    struct raft_msg msg = raft_make_append_message(r, entries, count);
     struct raft_effect *f = raft_emit(r, RAFT_DO_APPEND);
     f->index = end.index + 1;
     f->msg = msg;
@@ -195,12 +194,12 @@ void raft_try_commit(struct raft *r)
         return;
     if (raft_map_term(&r->log, n) != r->term && !RAFT_BUG(RAFT_BUG_COMMIT_OLD_TERM))
         return;
-    raft_stop_deferring_fsyncs(r); /* This commit has needed fsyncs, so stop deferring them. */
+    raft_stop_deferring_fsyncs(r); /* This commit had to wait for fsyncs, so members must not defer them. */
     raft_lead_commit(r, n);
 }
 
 /* Followers learn the commit index from the next append, so a leader that has committed recently sends no
- * extra heartbeat. The commit of an entry that had to be synced is announced at once. */
+ * extra heartbeat. It does send one for an entry that only a quorum's fsyncs may commit (`must_sync`). */
 void raft_lead_commit(struct raft *r, uint64_t index)
 {
     const bool may_wait = r->cfg.announces_late && r->now < r->busy_until && r->commit >= r->must_sync;

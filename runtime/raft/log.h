@@ -69,7 +69,7 @@ struct raft_log_files {
 /* Open or create. Entries end before the first that is damaged or missing; what lies behind is cut off.
  * *damaged tells whether something was. -ENOKEY, -EKEYREJECTED: it is encrypted; nothing was changed. */
 int raft_log_open_files(const struct raft_log_files *config, struct raft_log **out, bool *damaged);
-/* The log must come from raft_log_open_files. */
+/* Returns the size of the log's files. The log must come from raft_log_open_files. */
 uint64_t raft_log_file_bytes(const struct raft_log *);
 void raft_log_open_memory(uint64_t base, struct raft_log **out);
 /* Makes a log in memory with the entries of `from`. Returns 0 or -errno. */

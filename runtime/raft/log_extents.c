@@ -5,12 +5,11 @@
 
 /* The largest buffer, in bytes, that log_extents_clear keeps for reuse. */
 #define KEPT_BUFFER_MAX 512
-/* An extent that reaches this length stops growing, to avoid a copy. A new extent follows it. */
+/* An extent of this length stops growing, because growing would copy it. Later bytes go to a new extent. */
 #define LONG_EXTENT ((size_t)16 << 10)
 #define NEXT_EXTENT ((size_t)64 << 10) /* The least capacity of the extent that follows a long extent. */
 
-/* Returns the last extent of the block, or NULL. */
-static struct log_extent *find(const struct log_extents *r, uint32_t block)
+static struct log_extent *find_last_extent(const struct log_extents *r, uint32_t block)
 {
     for (size_t i = r->count; i-- > 0;) {
         if (r->extents[i].block == block)
@@ -34,7 +33,8 @@ static bool reserve(struct log_extents *r, size_t more)
 }
 
 /* Appends an empty extent, which may reuse an old buffer. Returns NULL on allocation failure. */
-static struct log_extent *push(struct log_extents *r, struct storage_file *file, uint32_t block, uint64_t at)
+static struct log_extent *append_empty_extent(struct log_extents *r, struct storage_file *file,
+                                              uint32_t block, uint64_t at)
 {
     if (!reserve(r, 1))
         return NULL;
@@ -50,12 +50,12 @@ static struct log_extent *push(struct log_extents *r, struct storage_file *file,
 struct byte_buf *log_extents_buffer_for_append(struct log_extents *r, struct storage_file *file,
                                                uint32_t block, uint64_t at, size_t size)
 {
-    struct log_extent *extent = find(r, block);
+    struct log_extent *extent = find_last_extent(r, block);
     assert(extent == NULL || extent->at + extent->bytes.len == at);
     bool is_full =
         extent != NULL && extent->bytes.len >= LONG_EXTENT && extent->bytes.cap - extent->bytes.len < size;
     if (extent == NULL || is_full)
-        extent = push(r, file, block, at);
+        extent = append_empty_extent(r, file, block, at);
     if (extent == NULL ||
         buf_room(&extent->bytes, is_full && size < NEXT_EXTENT ? NEXT_EXTENT : size) == NULL)
         return NULL;
@@ -75,16 +75,16 @@ int log_extents_record_truncation(struct log_extents *r, struct storage_file *fi
                                   uint64_t size)
 {
     struct log_extent *extent;
-    while ((extent = find(r, block)) != NULL && extent->at > size)
+    while ((extent = find_last_extent(r, block)) != NULL && extent->at > size)
         remove_extent(r, extent);
     if (extent != NULL && size - extent->at < extent->bytes.len)
         extent->bytes.len = (size_t)(size - extent->at);
     if (extent != NULL && extent->bytes.len == 0)
         return 0;
-    return push(r, file, block, size) == NULL ? -ENOMEM : 0;
+    return append_empty_extent(r, file, block, size) == NULL ? -ENOMEM : 0;
 }
 
-bool log_extents_move(struct log_extents *to, struct log_extents *from)
+bool log_extents_move_all_to_end(struct log_extents *to, struct log_extents *from)
 {
     if (!reserve(to, from->count))
         return false;
@@ -99,7 +99,7 @@ bool log_extents_move(struct log_extents *to, struct log_extents *from)
 
 void log_extents_remove_for_block(struct log_extents *r, uint32_t block)
 {
-    for (struct log_extent *extent; (extent = find(r, block)) != NULL;)
+    for (struct log_extent *extent; (extent = find_last_extent(r, block)) != NULL;)
         remove_extent(r, extent);
 }
 

@@ -1,7 +1,7 @@
 /* log_extents.h: the changes to a log's blocks since the last sync, in the form in which the journal records
  * them.
  *
- * An extent says that the block was cut (or ended) at `at`, and has got these bytes since. A block has
+ * An extent holds the bytes appended to a block since it ended, or was truncated, at offset `at`. A block has
  * several consecutive extents if they do not fit one buffer. Replaying the extents of all syncs in order
  * restores the blocks to their state at the last sync (replay.h). Owner: the log's thread. Extents that were
  * handed to the storage are read-only. */
@@ -27,12 +27,12 @@ struct log_extents {
  * bytes. Returns NULL on allocation failure. */
 struct byte_buf *log_extents_buffer_for_append(struct log_extents *r, struct storage_file *file,
                                                uint32_t block, uint64_t at, size_t size);
-/* The truncation becomes a last extent without bytes. Returns 0 or -ENOMEM. */
+/* Records, as an empty extent, that the block was truncated to `size` bytes. Returns 0 or -ENOMEM. */
 int log_extents_record_truncation(struct log_extents *r, struct storage_file *file, uint32_t block,
                                   uint64_t size);
 /* Moves all extents of `from` to the end of `to`. Calls no function of the storage. Returns false, and
  * changes nothing, on allocation failure. */
-bool log_extents_move(struct log_extents *to, struct log_extents *from);
+bool log_extents_move_all_to_end(struct log_extents *to, struct log_extents *from);
 void log_extents_remove_for_block(struct log_extents *r, uint32_t block);
 /* Removes all extents, and keeps small buffers for reuse. */
 void log_extents_clear(struct log_extents *r);

@@ -440,7 +440,8 @@ static void file_sync_begin(struct raft_log *base)
     }
 }
 
-/* Lists the extents in l->writes, which must have room for all of them and for one more write. */
+/* Fills l->writes with one write for each extent, and returns that list. The array must have room for one
+ * more write, because the node appends its promise (node_sync.c). */
 static struct raft_log_told list_writes(struct file_log *l)
 {
     for (size_t i = 0; i < l->out.count; i++) {
@@ -475,7 +476,7 @@ static bool file_sync_more(struct raft_log *base, struct raft_log_told *out)
     if (count > EXTENTS_MAX)
         return false;
     struct storage_write *writes = count < l->write_cap ? l->writes : malloc(2 * count * sizeof *writes);
-    bool moved = writes != NULL && log_extents_move(&l->out, &l->fresh);
+    bool moved = writes != NULL && log_extents_move_all_to_end(&l->out, &l->fresh);
     if (writes != l->writes)
         free(moved ? l->writes : writes);
     if (!moved)
@@ -568,7 +569,7 @@ int raft_log_open_files(const struct raft_log_files *config, struct raft_log **o
     l->disk = config->disk;
     l->block_size = config->block_size;
     l->journaled = config->port != NULL;
-    l->dir = must_printf("%s/msgs", config->dir);
+    l->dir = must_asprintf("%s/msgs", config->dir);
     l->group = must_copy_as_string(config->group.ptr, config->group.len);
     l->folder = must_strdup(config->dir);
     raft_log_keyring_new(config->keys, config->group, &l->keyring);

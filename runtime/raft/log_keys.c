@@ -96,7 +96,7 @@ int raft_log_keyring_make(const struct raft_log_keyring *k, uint32_t block, stru
     return 0;
 }
 
-/* The text is encrypted with block number 0, which no block of the log has. */
+/* Keys are bound to a block number. This one uses 0, so it cannot be mistaken for a log block's key. */
 bool raft_log_keyring_encrypt(const struct raft_log_keyring *k, slice plain, struct byte_buf *out)
 {
     struct raft_block_key key;

@@ -33,11 +33,11 @@ int raft_log_keyring_convert(const struct raft_log_keyring *k, struct disk *disk
 /* Makes the key of a new block. If that is encrypted, `file` gets the bytes of the key's file. */
 int raft_log_keyring_make(const struct raft_log_keyring *k, uint32_t block, struct raft_block_key *out,
                           uint8_t file[CRYPT_KEY_FILE_MAX]);
-/* Appends to `out` the key file of a new key, and then `plain` encrypted under that key. The keyring must
- * have a key. Returns false on allocation failure. */
+/* Makes a new key, and appends to `out` that key in the format of a key file, followed by `plain` encrypted
+ * with it. The keyring must have a key. Returns false on allocation failure. */
 bool raft_log_keyring_encrypt(const struct raft_log_keyring *k, slice plain, struct byte_buf *out);
-/* Decrypts what raft_log_keyring_encrypt has written and appends the text. Sets *has_old_key if that needed
- * the previous key. After false, out->failed tells an allocation failure from a wrong key. */
+/* Decrypts the output of raft_log_keyring_encrypt into `out`. Sets *has_old_key if the keyring's previous key
+ * was needed. Returns false for a wrong key, or on allocation failure, which sets out->failed. */
 bool raft_log_keyring_decrypt(const struct raft_log_keyring *k, slice sealed, struct byte_buf *out,
                               bool *has_old_key);
 /* En- or decrypt bytes that lie at `at` of the block, in place. */

@@ -57,7 +57,7 @@ void raft_map_truncate(struct raft_map *m, uint64_t last)
 }
 
 /* Returns the position of the range of equal terms that contains the entry `index`. */
-static size_t term_range_containing_index(const struct raft_map *m, uint64_t index)
+static size_t find_term_range(const struct raft_map *m, uint64_t index)
 {
     size_t lo = 0, hi = m->range_count;
     while (hi - lo > 1) {
@@ -84,7 +84,7 @@ void raft_map_compact(struct raft_map *m, uint64_t index)
         m->range_count = 0;
         return;
     }
-    size_t keep = term_range_containing_index(m, index + 1);
+    size_t keep = find_term_range(m, index + 1);
     memmove(m->ranges, m->ranges + keep, (m->range_count - keep) * sizeof *m->ranges);
     m->range_count -= keep;
     if (m->ranges[0].first <= index)
@@ -106,13 +106,13 @@ uint64_t raft_map_term(const struct raft_map *m, uint64_t index)
         return m->base_term;
     if (index < m->base_index || index > m->last)
         return 0;
-    return m->ranges[term_range_containing_index(m, index)].term;
+    return m->ranges[find_term_range(m, index)].term;
 }
 
-uint64_t raft_map_first_of_term(const struct raft_map *m, uint64_t index)
+uint64_t raft_map_first_index_of_term(const struct raft_map *m, uint64_t index)
 {
     assert(index > m->base_index && index <= m->last);
-    return m->ranges[term_range_containing_index(m, index)].first;
+    return m->ranges[find_term_range(m, index)].first;
 }
 
 uint32_t raft_map_size(const struct raft_map *m, uint64_t index)

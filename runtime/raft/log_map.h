@@ -46,7 +46,7 @@ static inline uint64_t raft_map_last_term(const struct raft_map *m)
     return m->range_count > 0 ? m->ranges[m->range_count - 1].term : m->base_term;
 }
 /* Returns the index of the first entry that has the same term as the entry `index`. */
-uint64_t raft_map_first_of_term(const struct raft_map *m, uint64_t index);
+uint64_t raft_map_first_index_of_term(const struct raft_map *m, uint64_t index);
 /* Of an entry. */
 uint32_t raft_map_size(const struct raft_map *m, uint64_t index);
 

@@ -204,7 +204,7 @@ static void do_save_state(struct raft_node *n, const struct raft_effect *f)
     n->asked.vote = f->peer;
     n->asked.forgot_vote = f->on;
     n->sync_vote = true;
-    raft_node_ask_for_sync(n, f->op);
+    raft_node_request_sync(n, f->op);
 }
 
 static void do_promise(struct raft_node *n, const struct raft_effect *f)
@@ -353,7 +353,7 @@ static int do_effect(struct raft_node *n, const struct raft_effect *f)
     case RAFT_DO_INSTALL: {
         int rc = do_install(n, f);
         if (rc == 0)
-            raft_node_ask_for_sync(n, f->op);
+            raft_node_request_sync(n, f->op);
         return rc;
     }
     case RAFT_DO_SAVE_STATE:
@@ -362,7 +362,7 @@ static int do_effect(struct raft_node *n, const struct raft_effect *f)
     case RAFT_DO_SAVE_PEERS: {
         int rc = raft_files_save_peers(&n->files, &f->peers);
         if (rc == 0)
-            raft_node_ask_for_sync(n, f->op);
+            raft_node_request_sync(n, f->op);
         return rc;
     }
     case RAFT_DO_PROMISE:
@@ -401,7 +401,7 @@ static int save_commit(struct raft_node *n)
  * unsubscribes and of a lost leadership, or its state would be wrong after a reopening. A leader's new
  * entries are still sent, because followers accept a leader transfer only if they have all earlier entries.
  */
-static bool survives_error(const struct raft_effect *f)
+static bool must_perform_after_failed_write(const struct raft_effect *f)
 {
     return f->type == RAFT_DO_UNSUBSCRIBE ||
            (f->type == RAFT_DO_SEND && f->to.place == RAFT_TO_APPEND && f->msg.append.count > 0) ||
@@ -441,7 +441,7 @@ static enum raft_rc step(struct raft_node *n, const struct raft_event *e, uint64
     for (size_t i = 0; i < u.count; i++) {
         if (error == 0)
             error = do_effect(n, &u.effects[i]);
-        else if (survives_error(&u.effects[i]))
+        else if (must_perform_after_failed_write(&u.effects[i]))
             do_effect(n, &u.effects[i]);
     }
     drop_appended(n);
@@ -467,7 +467,7 @@ static void settle(struct raft_node *n)
     struct later l = n->later;
     while (l.failed || l.unreadable || l.applied || l.missing > 0 || l.damaged > 0) {
         n->later = (struct later){0};
-        struct raft_event e = {.now = n->now}; /* The results of these reports do not matter. */
+        struct raft_event e = {.now = n->now}; /* The step() calls below need no result check. */
         if (l.failed) {
             e.type = RAFT_EV_DISK_FAILED;
             (void)step(n, &e, NULL);

@@ -36,8 +36,8 @@ struct raft_host {
     void (*note)(void *ctx, const struct raft_effect *note);
     void (*arm)(void *ctx, int64_t deadline);
     void (*want_sync)(void *ctx);
-    /* Optional. The callee must call raft_node_end_sync_deferral within RAFT_SYNC_DEFERRAL. If this is NULL,
-     * no sync is deferred. */
+    /* Tells the node's owner that a sync was deferred. The owner must call raft_node_end_sync_deferral within
+     * RAFT_SYNC_DEFERRAL. If this field is NULL, no sync is deferred. */
     void (*defer_sync)(void *ctx);
     void (*stored)(void *ctx, uint64_t index, const struct raft_append *ae); /* optional: for watching */
 };
@@ -56,7 +56,7 @@ struct raft_node_config {
     bool keep_commit;  /* the meta group: commit.idx */
     bool was_open; /* this process may have had the directory open before, and the journal may hold its writes
                     */
-    /* NULL, or this member's earlier volatile log, from raft_node_copy_log. The node copies it. */
+    /* The in-memory log from before a reopening (raft_node_copy_log), or NULL. The node copies it. */
     struct raft_log *former_log;
     struct raft_config raft;
     struct raft_peers boot; /* the members when the folder does not say; size 0: fail without */
@@ -97,8 +97,8 @@ void raft_node_tick(struct raft_node *n, int64_t now, int64_t wall);
 bool raft_node_time_of(struct raft_node *n, uint64_t index, int64_t *wall);
 /* Any other event. */
 enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, uint64_t *index);
-/* For an event whose refusal needs no handling, because the event is obsolete or the caller repeats it. A
- * failed write is still reported to the node's owner. */
+/* Passes the event to the engine and ignores a refusal. Use it for events that are retried, or refused only
+ * when obsolete. A failed write is still reported to the node's owner. */
 static inline void raft_node_step_ignoring_result(struct raft_node *n, const struct raft_event *e)
 {
     (void)raft_node_event(n, e, NULL);
@@ -127,7 +127,7 @@ bool raft_node_owes_sync(const struct raft_node *n);
 bool raft_node_has_port(const struct raft_node *n);
 
 /* Saves `state`, the upper layer's state at the applied index, as a synced snapshot, and compacts the log.
- * After storage_begin_stop the storage may save it instead, and the next start compacts the log. */
+ * After storage_begin_shutdown the storage may save it instead, and the next start compacts the log. */
 enum raft_rc raft_node_snapshot(struct raft_node *n, int64_t now, slice state, bool force);
 /* The same without waiting for the disk. draft takes the state at the applied index, in place of an earlier
  * draft. save_draft, when all that the state speaks of is durable, has the storage write it; the log is

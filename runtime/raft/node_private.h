@@ -115,8 +115,8 @@ struct raft_node {
     bool has_unsynced;
     int64_t unsynced_since;
     bool sync_was_slow;  /* The last sync ended more than RAFT_FIRM_FOR after its `since`. */
-    bool sync_was_quick; /* The last sync took at most RAFT_SYNC_DEFERRAL, so syncs may be deferred. */
-    bool is_deferred;    /* The current step defers its sync instead of requesting it. */
+    bool sync_was_quick; /* The last sync took at most RAFT_SYNC_DEFERRAL. If not, no sync is deferred. */
+    bool is_deferred;    /* A sync is needed, but the node has put off requesting it from its host. */
     bool defers_sync;    /* The current step does not request a sync from the host. */
     int64_t armed;
     /* The sync in progress. While `sync.out` is set, only that sync touches promise.idx and tav.idx. */
@@ -145,8 +145,9 @@ int raft_node_load(const struct raft_node_config *c, const struct raft_node *clo
                    int64_t wall, struct raft_node **out);
 
 /* Asks the node's owner for a sync that covers the engine's operation `op`. */
-void raft_node_ask_for_sync(struct raft_node *n, uint64_t op);
-/* Like raft_node_ask_for_sync for a promise, whose sync is deferred if nothing waits for it. */
+void raft_node_request_sync(struct raft_node *n, uint64_t op);
+/* Like raft_node_request_sync, for an operation that stores a promise. The sync may be deferred if no commit
+ * waits for it. */
 void raft_node_request_promise_sync(struct raft_node *n, uint64_t op);
 /* node_sync.c: returns true if a start after a kill would find the whole log, and its fsyncs keep up. */
 bool raft_node_is_firm(const struct raft_node *n);

@@ -38,9 +38,10 @@ void raft_node_void_drafts(struct raft_node *n)
     n->saving.is_void = true;
 }
 
-/* A deferred fsync leaves the log uncompacted, and the next start reads all of it, so the log must be short.
- * The meta group is excluded, because a start reads its snapshot before replaying the journal. */
-static bool can_defer_snapshot_fsync_to_stop(const struct raft_node *n, slice state)
+/* Deferring the snapshot's fsync leaves the log uncompacted, so it is allowed only for a short log. It is
+ * never allowed for the meta group, because a starting server reads the meta snapshot before it replays the
+ * journal. */
+static bool may_defer_snapshot_fsync(const struct raft_node *n, slice state)
 {
     return n->port != NULL && storage_is_stopping(n->port) && n->config.raft.managed && !n->volatile_log &&
            !storage_is_scarce(storage_of(n->port)) && state.len <= SMALL_BYTES &&
@@ -55,7 +56,7 @@ enum raft_rc raft_node_snapshot(struct raft_node *n, int64_t now, slice state, b
     if (rc != RAFT_OK)
         return rc;
     /* A failed snapshot does not put the node into its error state, because the log still has all entries. */
-    const bool is_shared = can_defer_snapshot_fsync_to_stop(n, state);
+    const bool is_shared = may_defer_snapshot_fsync(n, state);
     if ((is_shared ? raft_files_write_snapshot_via_journal(&n->files, n->port, &s)
                    : raft_files_save_snapshot(&n->files, &s)) != 0)
         return RAFT_WRITE_ERROR;
@@ -98,7 +99,7 @@ static void on_written(struct storage_job *job, int rc)
     raft_ahead_clear(&n->held);
     /* A follower may have begun to catch up from the log meanwhile. The log is then not compacted. */
     if (rc == 0 && !is_leaders && !s->is_void && get_snapshot_head(n, false, &head) == RAFT_OK)
-        (void)report_snapshot_saved(n, n->now, index, len); /* A refusal only leaves the log longer. */
+        (void)report_snapshot_saved(n, n->now, index, len); /* If this fails, the log just stays longer. */
     if (s->ended != NULL)
         s->ended(n->ctx);
     else if (n->draft.wanted)

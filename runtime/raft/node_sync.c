@@ -7,7 +7,7 @@
 #include <assert.h>
 #include <errno.h>
 
-void raft_node_ask_for_sync(struct raft_node *n, uint64_t op)
+void raft_node_request_sync(struct raft_node *n, uint64_t op)
 {
     if (op > n->op)
         n->op = op;
@@ -26,7 +26,7 @@ void raft_node_request_promise_sync(struct raft_node *n, uint64_t op)
 {
     if (n->told_sync || n->host.defer_sync == NULL || !n->sync_was_quick || !raft_may_defer_sync(n->raft) ||
         !raft_node_is_firm(n)) {
-        raft_node_ask_for_sync(n, op);
+        raft_node_request_sync(n, op);
         return;
     }
     if (op > n->op)
@@ -40,7 +40,7 @@ void raft_node_end_sync_deferral(struct raft_node *n, int64_t now)
 {
     n->now = now;
     if (n->is_deferred)
-        raft_node_ask_for_sync(n, n->op);
+        raft_node_request_sync(n, n->op);
 }
 
 bool raft_node_sync_begin(struct raft_node *n)

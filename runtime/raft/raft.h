@@ -8,14 +8,14 @@
  *
  * An event is something that happened: a message came, time passed, the disk is done, somebody proposes. The
  * step changes the member's state and lists effects for the caller (the driver, node.h) to carry out IN
- * ORDER. The engine reads no clock, draws chance from a seed that it was given, and touches no file.
+ * ORDER. The engine reads no clock, derives random numbers from a given seed, and touches no file.
  *
  * The disk. The driver carries out RAFT_DO_APPEND, _TRUNCATE, _INSTALL and _COMPACT at once, at least into
- * the system's cache. When one fails it does none of the later effects, but for sending a leader's new
+ * the system's cache. If one fails, the driver skips all later effects except the sending of a leader's new
  * entries, and reports RAFT_EV_DISK_FAILED. Effects that carry an `op` ask for more: the driver reports
- * RAFT_EV_DURABLE{op} when they, and all before them, would survive a power cut. Before that the engine sends
- * no vote, no success and counts nothing of its own: whatever a peer was told is on the disk. Receipts are
- * the exception (receipts.c).
+ * RAFT_EV_DURABLE{op} when they, and all before them, would survive a power cut. Until then the engine sends
+ * no vote or acknowledgement, and does not count its own log towards a quorum. Receipts are the exception
+ * (receipts.c).
  *
  * The promise. RAFT_DO_PROMISE means: make the log durable, and remember beside it (checksummed) that entries
  * up to (term, index) were acknowledged. A member that starts with less than it promised knows that it lost
@@ -61,7 +61,7 @@
 #define RAFT_WRITTEN_MAX 128u   /* uncommitted indexes above which there is no RAFT_NOTE_WRITTEN */
 #define RAFT_FIRM_FOR    (100 * RAFT_MS)  /* a firm receipt counts so long, and allows so slow an fsync */
 #define RAFT_SYNC_DEFERRAL (10 * RAFT_MS) /* the longest delay of an fsync that nothing waits for */
-#define RAFT_COMMIT_DELAY  (5 * RAFT_MS)  /* the longest delay of a commit's announcement */
+#define RAFT_COMMIT_DELAY  (5 * RAFT_MS)  /* the longest wait before followers are sent a commit index */
 #define RAFT_ASSIGNED_MAX  10u            /* servers of a stream or consumer, also during a move */
 #define RAFT_OTHERS_MAX    7u
 #define RAFT_INBOX_LEN     8
@@ -189,7 +189,7 @@ struct raft_append_response {
     bool receipt; /* without `success`: the entry is written, but not durable yet (receipts.c) */
     bool firm;    /* of a receipt: it may commit, because the entry survives a kill and its fsync is near */
     /* A Go follower that has paused applying entries requests a snapshot beyond `index`, to compact its log.
-     * The request says nothing about that log's content. midge never sends it. */
+     * `index` then does not acknowledge any entry. midge never sends this request. */
     bool wants_snapshot;
 };
 
@@ -433,7 +433,8 @@ void raft_get_status(const struct raft *r, struct raft_status *out);
 const struct raft_assignment *raft_get_assignment(const struct raft *r);
 /* Returns true while a message or a decision waits for RAFT_EV_DURABLE. */
 bool raft_is_holding(const struct raft *r);
-/* True while receipts commit entries (receipts.c), so that an fsync may begin RAFT_SYNC_DEFERRAL later. */
+/* Returns true if fsyncs may be delayed by up to RAFT_SYNC_DEFERRAL ns, because receipts commit the entries
+ * (receipts.c). */
 bool raft_may_defer_sync(const struct raft *r);
 
 struct raft_peer_status {

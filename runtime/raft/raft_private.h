@@ -123,7 +123,7 @@ struct raft {
     struct raft_addr voted_to; /* the inbox that our last vote went to */
     raft_id leader;
     bool had_leader;
-    int64_t leap_waits_until;  /* When raft_should_defer_vote stops deferring, or 0 if it has not begun. */
+    int64_t leap_waits_until;  /* Until then it refuses votes to logs with a far higher term (rollback.c). */
     uint64_t followed_through; /* it has had no leader in a later term; UINT64_MAX: unknown */
     uint64_t led_in;           /* its term as the last leader that this process has known, or 0 */
     bool own_vote;             /* candidate: our own vote is on the disk */
@@ -131,7 +131,7 @@ struct raft {
     uint32_t double_votes;     /* only ever moved by a deliberate bug */
     bool started, online, write_error, no_resources;
     bool retired;       /* it is an observer only because it has committed its own removal */
-    int64_t in_sync_at; /* see raft_last_in_sync_time */
+    int64_t in_sync_at; /* when this log last matched a leader's; see raft_last_in_sync_time */
     bool observer, learner, initializing, preferred, paused, overrun, transfer_pending;
     bool campaign_on_resume;
     bool yields; /* see RAFT_EV_YIELD */
@@ -187,7 +187,7 @@ struct raft {
     int64_t election_at, heartbeat_at, quorum_check_at, resend_vote_at, stream_check_at, probe_at;
     int64_t resend_every;
     int64_t lost_quorum_told;
-    int64_t busy_until;    /* The time of the leader's last commit, plus RAFT_COMMIT_DELAY. */
+    int64_t busy_until;    /* A commit before this time may be announced to followers late. */
     int64_t no_boot_until; /* see boot.c */
 
     struct raft_addr vote_inbox, append_inbox;
@@ -320,8 +320,8 @@ enum raft_rc raft_propose(struct raft *r, uint64_t term, const struct raft_entry
                           uint64_t *index);
 size_t raft_batches(const struct raft_entry *entries, size_t count);
 /* Returns the leader's append message that adds `entries` at the end of its log. */
-struct raft_msg raft_make_next_append_message(const struct raft *r, const struct raft_entry *entries,
-                                              size_t count);
+struct raft_msg raft_make_append_message(const struct raft *r, const struct raft_entry *entries,
+                                         size_t count);
 uint64_t raft_append_own(struct raft *r, const struct raft_entry *entries, size_t count);
 void raft_append_peer_state(struct raft *r, uint32_t size);
 void raft_heartbeat(struct raft *r);

@@ -1,23 +1,22 @@
-/* A receipt reports that a follower has written an entry, before the fsync that its acknowledgement waits
- * for.
+/* A receipt reports that a follower has written an entry. Unlike the acknowledgement, it precedes the fsync.
  *
- * A plain receipt commits nothing. It serves effects that a crash may undo. A member votes by the end of its
- * log, durable or not. So an entry that a quorum has written in its own term is in the log of every later
- * leader, unless one of those members crashes or fails to write before its fsync.
+ * A plain receipt commits nothing, and is only used for actions that a crash may undo. A member votes by the
+ * end of its log, durable or not. So an entry that a quorum has written in the entry's term is in the log of
+ * every later leader, unless one of those members crashes or fails to write before its fsync.
  *
- * With `commits_written` a receipt is *firm*: a start after a kill finds the entry, and the member's fsyncs
- * keep up. The driver knows both, and withdraws the flag otherwise (node_sync.c). An entry commits when every
- * member has it firmly. Each quorum then includes a member that still has the entry and refuses a candidate
- * without it, unless a whole quorum has lost power before its fsyncs. rollback.c deals with that case.
+ * With `commits_written` a receipt is *firm*: the entry survives a kill of the process, and the member's
+ * fsyncs keep up. The driver clears the flag if either is untrue (node_sync.c). An entry commits once every
+ * member has sent a firm receipt for it. Each quorum then has a member that holds the entry and refuses a
+ * candidate without it, unless a whole quorum has lost power before its fsyncs (see rollback.c).
  *
- * While receipts commit, nothing waits for an fsync, so the members may *defer* theirs for
- * RAFT_SYNC_DEFERRAL. The leader allows that by repeating its term as the `lterm` of its heartbeats, and ends
- * it with a plain heartbeat. A leader that knows nothing of this therefore gets its fsyncs at once.
+ * While receipts commit entries, nothing waits for an fsync, so the members may *defer* their fsyncs for
+ * RAFT_SYNC_DEFERRAL. The leader allows this by setting `lterm` in its heartbeats to its term, and forbids it
+ * with a plain heartbeat. So under a leader without this feature, followers fsync at once.
  *
  * A receipt does not count as contact with the peer. */
 #include "raft/raft_private.h"
 
-static bool may_be_firm(const struct raft *r)
+static bool may_commit_before_fsync(const struct raft *r)
 {
     return r->cfg.commits_written && r->cfg.managed && !r->cfg.volatile_log && !raft_forgot(r) &&
            !raft_behind_promise(r);
@@ -25,18 +24,21 @@ static bool may_be_firm(const struct raft *r)
 
 void raft_send_receipt(struct raft *r, struct raft_addr leader, uint64_t index)
 {
-    if (!(r->cfg.sends_receipts || may_be_firm(r)) || leader.place != RAFT_TO_REPLY || r->forgot_vote)
+    if (!(r->cfg.sends_receipts || may_commit_before_fsync(r)) || leader.place != RAFT_TO_REPLY ||
+        r->forgot_vote)
         return;
-    const struct raft_msg msg = {
-        .type = RAFT_MSG_APPEND_RESPONSE,
-        .append_response = {
-            .term = r->term, .index = index, .peer = r->cfg.id, .receipt = true, .firm = may_be_firm(r)}};
+    const struct raft_msg msg = {.type = RAFT_MSG_APPEND_RESPONSE,
+                                 .append_response = {.term = r->term,
+                                                     .index = index,
+                                                     .peer = r->cfg.id,
+                                                     .receipt = true,
+                                                     .firm = may_commit_before_fsync(r)}};
     raft_send(r, leader, RAFT_NOWHERE, &msg);
 }
 
 bool raft_may_defer_sync(const struct raft *r)
 {
-    return r->deferring_term == r->term && r->leader != 0 && may_be_firm(r) && !r->catchup.active;
+    return r->deferring_term == r->term && r->leader != 0 && may_commit_before_fsync(r) && !r->catchup.active;
 }
 
 void raft_stop_deferring_fsyncs(struct raft *r)
@@ -81,7 +83,7 @@ static void commit_written(struct raft *r)
         return;
     bool begins_deferring = r->deferring_term != r->term;
     r->deferring_term = r->term;
-    if (begins_deferring) /* Only a heartbeat lets followers defer their fsyncs, so it goes now. */
+    if (begins_deferring) /* Only a heartbeat lets followers defer their fsyncs, so send one at once. */
         r->busy_until = 0;
     raft_lead_commit(r, index);
     if (begins_deferring && r->role == RAFT_LEADER &&
@@ -104,9 +106,9 @@ void raft_recv_receipt(struct raft *r, const struct raft_append_response *receip
     struct raft_peer *p = raft_peer_of(r, receipt->peer);
     if (p == NULL || !r->leading || receipt->term != r->term || receipt->index > r->log.last)
         return;
-    if (!receipt->firm || !own_is_firm || !may_be_firm(r))
+    if (!receipt->firm || !own_is_firm || !may_commit_before_fsync(r))
         raft_stop_deferring_fsyncs(r);
-    if (receipt->firm && receipt->index > p->firm && may_be_firm(r)) {
+    if (receipt->firm && receipt->index > p->firm && may_commit_before_fsync(r)) {
         p->firm = receipt->index;
         if (own_is_firm)
             commit_written(r);

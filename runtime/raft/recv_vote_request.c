@@ -117,7 +117,7 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
         (raft_own_change_pending(r) || q->last_index == 0))
         raft_learner_ends(r);
     if (new_term && r->vote == 0 && !was_candidate && !r->observer && !r->learner && !r->paused)
-        raft_campaign_soon(r); /* This member has the better log, or is the first to campaign. */
+        raft_campaign_soon(r); /* No vote was granted in the new term, so this member campaigns itself. */
     if (r->role == RAFT_CANDIDATE)
         break_tie(r, q);
     answer(r, q, reply, false, empty);

@@ -9,8 +9,8 @@
 struct replay {
     struct raft_files *files;
     struct seqset touched; /* The numbers of the blocks that the replay has written. */
-    /* The block to which the journal's last extent has appended, and its size afterwards. `open_block` is 0
-     * if that extent is a truncation. */
+    /* The block that the journal's last extent appends to (0 if that extent is a truncation), and the offset
+     * at which the extent ends. */
     uint32_t open_block;
     uint64_t open_end;
 };

@@ -3,10 +3,10 @@
  *
  * For each sync, the journal records where a block was cut and which bytes it got since (log_extents.h), and
  * then the promise. Replaying these in order restores the files to their state at the last sync, or a later
- * one. Unless the last extent is a cut, its block keeps what follows that extent: receipts may have committed
- * those entries, and opening the log cuts off what is torn or does not continue it. Then fsynced copies
- * replace the files, and the group's journal entries are cancelled. The calls block on the owner's thread.
- * They return 0 or -errno, and can be repeated after a failure.
+ * one. Entries in the file after the journal's last append are kept, because receipts may have committed
+ * them. Opening the log later drops any that are torn or out of order. Then fsynced copies replace the files,
+ * and the group's journal entries are cancelled. The calls block on the owner's thread. They return 0 or
+ * -errno, and can be repeated after a failure.
  *
  * Tests: test_raft_journal */
 #ifndef RAFT_REPLAY_H

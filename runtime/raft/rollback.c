@@ -1,8 +1,8 @@
-/* Notices that a quorum has been rolled back, as when its disks are restored from snapshots, or it has
- * lost power just after its firm receipts (receipts.c).
+/* Detects that a quorum has lost committed entries, because its disks were restored from snapshots, or it
+ * lost power after sending receipts and before its fsyncs (receipts.c).
  *
- * That quorum elects a leader without entries that another member has committed. Its history is the one that
- * goes on, because clients have used it since. Three rules make that so:
+ * That quorum elects a leader without entries that another member has committed. The new leader's log must
+ * prevail, because clients have used it since. Three rules ensure this:
  *
  *   1. A member that has had no leader since its start campaigns with at least `restart_term`, which comes
  *      from the clock. So the new history reuses no term of the lost one, and outranks it in every election.
@@ -11,7 +11,7 @@
  *   2. A member whose committed entries contradict its leader's log reports RAFT_NOTE_DIVERGED.
  *   3. If clocks were set back, a lost term outranks the new ones. So the members that have had a leader
  *      first try an election among themselves when they meet a log from a restart that they have not seen.
- *      If that restart belongs to their history and has committed an entry, they are no quorum. */
+ *      That election fails if the restart belongs to their own history and has committed an entry. */
 #include "raft/rollback.h"
 
 #include "raft/raft_private.h"

@@ -14,15 +14,15 @@ struct rewrite {
     bool is_outdated;
 };
 
-static bool is_midge_metadata_entry_name(slice name)
+static bool is_midge_metadata_name(slice name)
 {
     return slice_eq_str(name, "$midge") || slice_eq_str(name, "$midge.facts") ||
            slice_eq_str(name, "$midge.tier");
 }
 
-/* Replaces one entry of the snapshot's source list. `name` points into the state, after its length byte. */
-static void replace(struct rewrite *r, slice name, slice identity, slice prefix, slice new_name, uint64_t seq,
-                    const struct byte_buf *new_identity)
+/* Writes the state to r->out up to the source entry `name`, which points into it, and then the new entry. */
+static void replace_source_entry(struct rewrite *r, slice name, slice identity, slice prefix, slice new_name,
+                                 uint64_t seq, const struct byte_buf *new_identity)
 {
     const size_t at = (size_t)(name.ptr - r->state.ptr) - 1;
     buf_slice(r->out, slice_make(r->state.ptr + r->copied, at - r->copied));
@@ -39,10 +39,10 @@ static void encrypt_metadata_entry(void *rewrite, slice name, uint64_t seq, slic
 {
     struct rewrite *r = rewrite;
     SCOPED_BUF sealed = {0};
-    if (!is_midge_metadata_entry_name(name) || identity.len == 0)
+    if (!is_midge_metadata_name(name) || identity.len == 0)
         return;
     r->out->failed |= !raft_log_keyring_encrypt(r->keys, identity, &sealed);
-    replace(r, name, identity, SEALED, name, seq, &sealed);
+    replace_source_entry(r, name, identity, SEALED, name, seq, &sealed);
 }
 
 static void decrypt_metadata_entry(void *rewrite, slice name, uint64_t seq, slice identity)
@@ -50,10 +50,10 @@ static void decrypt_metadata_entry(void *rewrite, slice name, uint64_t seq, slic
     struct rewrite *r = rewrite;
     SCOPED_BUF plain = {0};
     bool has_old_key = false;
-    if (slice_starts(name, SEALED) && is_midge_metadata_entry_name(slice_from(name, SEALED.len)) &&
+    if (slice_starts(name, SEALED) && is_midge_metadata_name(slice_from(name, SEALED.len)) &&
         raft_log_keyring_decrypt(r->keys, identity, &plain, &has_old_key))
-        replace(r, name, identity, SLICE_EMPTY, slice_from(name, SEALED.len), seq, &plain);
-    r->is_outdated |= has_old_key || (is_midge_metadata_entry_name(name) && identity.len > 0);
+        replace_source_entry(r, name, identity, SLICE_EMPTY, slice_from(name, SEALED.len), seq, &plain);
+    r->is_outdated |= has_old_key || (is_midge_metadata_name(name) && identity.len > 0);
     r->out->failed |= plain.failed;
 }
 

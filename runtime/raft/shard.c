@@ -55,7 +55,7 @@ struct raft_group {
     struct raft_group *next_sync; /* in that list */
     bool syncing;                 /* in a batch */
     struct raft_group *next_in_batch;
-    bool defers; /* on the shard's list `deferred` */
+    bool defers; /* The group is on the shard's `deferred` list. */
     struct raft_group *next_deferred;
 
     struct parcel *proposals, **proposals_end; /* gathered */
@@ -333,7 +333,7 @@ static void timer_due(void *ctx)
     raft_node_tick(g->node, now_of(g->shard), env_wall_ns(g->shard->loop->env));
 }
 
-/* Rounded up, so that the engine is never woken before its time. */
+/* Converts the engine's deadline to the loop's time, rounding up so that the timer never fires early. */
 static void on_arm(void *ctx, int64_t deadline)
 {
     struct raft_group *g = ctx;
@@ -369,7 +369,7 @@ static void start_deferred_syncs(void *ctx)
 
 /* All shards' timers fire at the same multiples of the clock, so that their deferred syncs share one write of
  * the journal. */
-static void on_defer_sync(void *ctx)
+static void schedule_deferred_sync(void *ctx)
 {
     struct raft_group *g = ctx;
     struct raft_shard *s = g->shard;
@@ -599,7 +599,7 @@ int64_t raft_shard_configure(const struct raft_shard *s, struct raft_node_config
                                           .note = on_note,
                                           .arm = on_arm,
                                           .want_sync = on_want_sync,
-                                          .defer_sync = on_defer_sync};
+                                          .defer_sync = schedule_deferred_sync};
     config->host = &host;
     config->was_open = s->left_files;
     return now_of(s);
@@ -662,7 +662,7 @@ static void on_closed(struct net_task *task, struct net_loop *loop)
     struct raft_group *g = CONTAINER_OF(task, struct raft_group, close_task);
     if (g->proposals != NULL)
         step_proposals(g);
-    if (g->defers) { /* This empties the deferred list, so that other closing groups need not search it. */
+    if (g->defers) { /* Start all deferred syncs, which saves searching the list for this group. */
         net_disarm(loop, &g->shard->sync_timer);
         start_deferred_syncs(g->shard);
     }

@@ -56,9 +56,9 @@ static uint64_t common(const struct raft *r, struct raft_pos has)
     if (ours == has.term || ours == 0)
         return i;
     while (i > r->log.base_index && raft_map_term(&r->log, i) > has.term)
-        i = raft_map_first_of_term(&r->log, i) - 1;
+        i = raft_map_first_index_of_term(&r->log, i) - 1;
     if (ours < has.term && i > r->log.base_index)
-        i = raft_map_first_of_term(&r->log, i) - 1;
+        i = raft_map_first_index_of_term(&r->log, i) - 1;
     return i;
 }
 

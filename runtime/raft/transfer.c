@@ -1,4 +1,4 @@
-/* Leader transfer. The named successor campaigns at once, and other followers do if it is late. */
+/* Leader transfer. The named successor campaigns at once. The other followers campaign only after a delay. */
 #include "raft/in_sync.h"
 #include "raft/raft_private.h"
 
@@ -62,14 +62,14 @@ enum raft_rc raft_step_down(struct raft *r, raft_id preferred, const struct raft
     return RAFT_OK;
 }
 
-/* The leader sends the transfer entry without storing it, because its log accepts no more writes. The effect
- * is that of a leader that crashes between sending and writing. */
+/* The leader sends the transfer entry without storing it, because its log accepts no more writes. To the
+ * followers this looks like a leader that has crashed between sending and writing. */
 void raft_send_unlogged_leader_transfer(struct raft *r)
 {
     const raft_id to = choose(r, 0, &(struct raft_peers){});
     if (to == 0)
         return;
-    const struct raft_msg msg = raft_make_next_append_message(r, make_leader_transfer_entry(r, to), 1);
+    const struct raft_msg msg = raft_make_append_message(r, make_leader_transfer_entry(r, to), 1);
     raft_send(r, RAFT_AT(RAFT_TO_APPEND), r->append_inbox, &msg);
 }
 

@@ -7,8 +7,8 @@
 
 /* A flag of vote responses that only midge sends and reads, in reply to a request to clear a vote. */
 #define VOTE_CLEARED 0x80
-/* The value of `success` that reports a write before its fsync. The Go server takes such a response for a
- * refusal without a reply subject, and ignores it. */
+/* The value of the `success` byte that marks a receipt. The Go server reads such a response as a rejection
+ * without a reply subject, and ignores it. */
 #define RECEIPT      2
 #define FIRM_RECEIPT 3
 /* More such flags; see raft_vote_response. The meaning of bit 2 depends on whether the vote is granted. */

@@ -5,9 +5,9 @@
 
 #include <stdlib.h>
 
-#define HUGE_FROM    (128u << 10) /* A larger buffer lies on huge pages. */
-#define HUGE_AHEAD   (8u << 20) /* Spare capacity, so that growing needs no copy. Untouched pages are free. */
-#define HUGE_DIVISOR 64         /* Huge pages may take 1/64 of a memory limit. */
+#define HUGE_FROM    (128u << 10) /* A buffer above this size uses huge pages. */
+#define HUGE_AHEAD   (8u << 20)   /* The capacity mapped up front. Untouched pages use no memory. */
+#define HUGE_DIVISOR 64           /* Huge pages may take 1/64 of a memory limit. */
 
 static size_t partial_page_bytes(const struct appender *a)
 {
@@ -17,10 +17,10 @@ static size_t partial_page_bytes(const struct appender *a)
 static bool may_use_huge_pages(const struct appender *a, size_t cap)
 {
     return memory_budget_pressure(a->memory) == MEMORY_AMPLE &&
-           (int64_t)huge_pages_size(cap) <= memory_budget_share(a->memory, HUGE_DIVISOR, INT64_MAX);
+           (int64_t)huge_pages_round_up(cap) <= memory_budget_share(a->memory, HUGE_DIVISOR, INT64_MAX);
 }
 
-/* Frees the buffer, and takes the given one instead, which may be NULL. */
+/* Frees the appender's buffer, and takes ownership of `pages`, which may be NULL. */
 static void replace_buffer(struct appender *a, uint8_t *pages, size_t cap, bool is_huge)
 {
     if (a->is_huge)
@@ -39,7 +39,7 @@ static bool resize(struct appender *a, size_t size)
     const bool is_huge = size > HUGE_FROM && may_use_huge_pages(a, size);
     if (is_huge && size < HUGE_AHEAD && may_use_huge_pages(a, HUGE_AHEAD))
         size = HUGE_AHEAD;
-    const size_t cap = is_huge ? huge_pages_size(size) : (size_t)disk_whole_pages(size);
+    const size_t cap = is_huge ? huge_pages_round_up(size) : (size_t)disk_whole_pages(size);
     uint8_t *pages = is_huge ? huge_pages_map(cap) : aligned_alloc(DISK_PAGE, cap);
     if (pages == NULL)
         return false;
@@ -85,7 +85,7 @@ int appender_flush(struct appender *a, struct disk_file *f)
 void appender_shrink(struct appender *a)
 {
     if (a->cap > HUGE_FROM && a->gathered == 0)
-        (void)resize(a, DISK_PAGE); /* After an allocation failure the large buffer still serves. */
+        (void)resize(a, DISK_PAGE); /* On allocation failure the large buffer stays in use. */
 }
 
 void appender_reset_for_new_file(struct appender *a, size_t kept_max)

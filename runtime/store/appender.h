@@ -4,8 +4,8 @@
  * is written again, and zeros pad the end. It serves the journal, which is never read while it is written.
  * One thread at a time.
  *
- * A large buffer lies on huge pages, from which a disk writes faster. While memory is scarce it lies on the
- * heap, and each flush frees it.
+ * A large buffer uses huge pages, which make direct writes faster. While memory is scarce, the buffer comes
+ * from the heap instead, and each flush frees it.
  *
  * Tests: test_appender */
 #ifndef STORE_APPENDER_H
@@ -22,8 +22,8 @@ struct appender {
     bool failed;     /* An allocation has failed since the last flush. */
     uint8_t *pages;  /* The buffer, which begins with the page that contains offset `size`. */
     size_t cap;
-    bool is_huge; /* The buffer lies on huge pages. */
-    /* The budget that counts the buffer, or NULL. The owner sets it while there is no buffer. */
+    bool is_huge; /* The buffer uses huge pages. */
+    /* The memory budget that is charged for the buffer, or NULL. Set it only while no buffer is allocated. */
     struct memory_budget *memory;
 };
 
@@ -35,7 +35,7 @@ uint8_t *appender_room(struct appender *, size_t n);
 int appender_flush(struct appender *, struct disk_file *);
 /* Replaces a large buffer by a small one, unless it holds unwritten bytes. */
 void appender_shrink(struct appender *);
-/* Begins another file. It frees the buffer if that has more than `kept_max` bytes. */
+/* Resets the appender for a new file. Frees the buffer if it is larger than `kept_max` bytes. */
 void appender_reset_for_new_file(struct appender *, size_t kept_max);
 void appender_free(struct appender *);
 

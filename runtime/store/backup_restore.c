@@ -65,7 +65,7 @@ void restore_free(struct restore *r)
     if (r->store != NULL)
         (void)store_destroy(r->store); /* The staging directory is removed next. */
     if (!r->in_place)
-        (void)files_remove_tree(r->disk, r->opt.staging); /* Leftover files only take room. */
+        (void)files_remove_tree(r->disk, r->opt.staging); /* A failure only wastes disk space. */
     backup_reader_free(&r->reader);
     buf_free(&r->deferred);
     free(r);
@@ -102,7 +102,7 @@ static enum store_rc write_sources(struct restore *r, slice sources)
         return STORE_INVALID;
     SCOPED_BUF file = {0};
     buf_bytes(&file, sources.ptr, sources.len);
-    index_seal(&r->opt.store.keys, r->opt.store.host, &file);
+    index_file_encrypt(&r->opt.store.keys, r->opt.store.host, &file);
     return file.failed ? STORE_NO_MEMORY : files_write_plain(r->disk, path, buf_view(&file));
 }
 
@@ -314,7 +314,7 @@ static enum store_rc take_message(void *ctx, const struct store_msg *e)
     struct store_msg whole = *e;
     SCOPED_BUF hdr = {0};
     buf_slice(&hdr, e->hdr);
-    buf_slice(&hdr, record_missing_header_terminator(e->hdr));
+    buf_slice(&hdr, record_bytes_to_terminate_headers(e->hdr));
     whole.hdr = buf_view(&hdr);
     return hdr.failed ? STORE_NO_MEMORY : store_message(ctx, &whole);
 }
@@ -347,7 +347,7 @@ enum store_rc restore_new(const struct restore_options *o, struct restore **out)
         *out = r;
         return rc;
     }
-    (void)files_remove_tree(r->disk, o->staging); /* Leftover files only take room. */
+    (void)files_remove_tree(r->disk, o->staging); /* A failure only wastes disk space. */
     free(r);
     return rc;
 }
@@ -478,7 +478,7 @@ static enum store_rc move_into_place(struct restore *r)
     rc = files_rc(disk_sync_dir(r->disk, parent));
     /* It is not said to be there, so it must not be. Back first, so that no crash leaves a part of it. */
     if (rc != STORE_OK && disk_rename(r->disk, dir, r->opt.staging) != 0)
-        (void)files_remove_tree(r->disk, dir); /* Leftover files only take room. */
+        (void)files_remove_tree(r->disk, dir); /* A failure only wastes disk space. */
     r->in_place = rc == STORE_OK;
     return rc;
 }

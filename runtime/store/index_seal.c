@@ -18,7 +18,7 @@ static void derive_key(slice server_key, uint8_t key[KEY])
     crypto_auth_hmacsha256_final(&state, key);
 }
 
-void index_seal(const struct store_keys *keys, const struct store_host *host, struct byte_buf *bytes)
+void index_file_encrypt(const struct store_keys *keys, const struct store_host *host, struct byte_buf *bytes)
 {
     static const uint8_t room[HEAD + TAG];
     const size_t len = bytes->len;

@@ -1,8 +1,8 @@
 /* index_seal.h: encrypts the index files of an encrypted stream: thw.db, sched.db, sources.db and ids.db.
  *
- * A sealed file is INDEX_SEAL_MAGIC, a nonce, and the plain file under XChaCha20-Poly1305. Its key depends
- * only on the server's, so the file may move to another account. A reader that does not know the format finds
- * an unknown version, and rebuilds the index from the messages.
+ * Such a file is INDEX_SEAL_MAGIC, a nonce, and the content encrypted with XChaCha20-Poly1305. Its key
+ * derives only from the server's key, so the stream can change accounts. A reader that does not know the
+ * format finds an unknown version, and rebuilds the index from the messages.
  *
  * The functions keep no state, and may run on any thread. They work in place. An allocation failure sets
  * `failed` in the buffer. */
@@ -15,9 +15,9 @@
 #define INDEX_SEAL_MAGIC "\xffMIDGE-SEALED-1"
 
 /* Encrypts the bytes in place, unless there is no key or they are empty. */
-void index_seal(const struct store_keys *, const struct store_host *, struct byte_buf *bytes);
-/* Decrypts the bytes with the key or the previous key, and leaves plain ones as they are. It empties the
- * buffer, and returns false, if they are damaged or neither key fits. */
+void index_file_encrypt(const struct store_keys *, const struct store_host *, struct byte_buf *bytes);
+/* Decrypts the bytes with the current or the previous key. Unencrypted bytes stay unchanged. Returns false,
+ * and empties the buffer, if the bytes are damaged or neither key fits. */
 bool index_file_decrypt(const struct store_keys *, struct byte_buf *bytes);
 
 #endif

@@ -24,7 +24,7 @@
 #define SPARE         "midge.journal.spare"
 #define AHEAD_MAX     (1u << 20)  /* bytes */
 #define SMALL_GROUP   (16u << 10) /* bytes */
-#define GROUPS_KEPT   16          /* A new journal segment keeps a buffer of up to this many usual commits. */
+#define GROUPS_KEPT   16          /* A buffer larger than this many average group commits is not reused. */
 #define PIECE         64          /* pages by which a file grows ahead of its entries */
 
 /* The `block` of a void entry without a path says what its bytes are. */
@@ -664,7 +664,7 @@ int journal_roll(struct journal *j)
     if (j->file != NULL)
         disk_close(j->file);
     j->file = NULL;
-    /* A busy journal would otherwise copy its buffer to new pages many times in each journal segment. */
+    /* Keep the buffer, or a busy journal would have to grow it again in each journal segment. */
     appender_reset_for_new_file(&j->out, GROUPS_KEPT * j->usual_group);
     j->generation++;
     j->told_oldest = 0;

@@ -166,7 +166,7 @@ static void add_basis(struct journal *j, const char *path, uint64_t number)
     journal_add(j, &(struct journal_entry){.kind = JOURNAL_BASIS, .path = slice_str(path), .offset = number});
 }
 
-bool basis_edit_removes_block_or_index(const struct journal_entry *e)
+bool basis_is_block_or_index_removal(const struct journal_entry *e)
 {
     const slice name = path_name(e->path);
     return e->kind == JOURNAL_REMOVE && name.ptr != NULL &&
@@ -182,7 +182,7 @@ void basis_add(struct journal *j, struct disk *d, const struct journal_entry *e)
         add_basis(j, path, number);
     if (e->kind == JOURNAL_REMOVE && e->offset > 0 && put_path(path, e->path, ""))
         add_basis(j, path, read_identity(d, path));
-    else if (basis_edit_removes_block_or_index(e) &&
+    else if (basis_is_block_or_index_removal(e) &&
              put_path(path, storage_parent(storage_parent(e->path)), ""))
         add_basis(j, path, read_identity(d, path));
 }

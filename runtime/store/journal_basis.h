@@ -22,7 +22,7 @@
 
 /* Reads the bases of an edit, and adds them to the journal's group. The edit must follow. */
 void basis_add(struct journal *, struct disk *, const struct journal_entry *edit);
-bool basis_edit_removes_block_or_index(const struct journal_entry *edit);
+bool basis_is_block_or_index_removal(const struct journal_entry *edit);
 
 /* These return the number for a file with that content. */
 uint64_t basis_of_meta(slice content);

@@ -179,7 +179,7 @@ static bool has_original_mtimes(struct fit *f)
 static void check_directory(struct fit *f, struct fit_path *dir, bool trusts_times, bool *has_doubt)
 {
     static bool (*const judges[])(struct fit *, const struct fit_path *,
-                                  struct verdict *) = {fit_is_directory_an_outdated_copy,
+                                  struct verdict *) = {fit_was_dir_replaced_by_old_copy,
                                                        fit_check_meta,
                                                        fit_check_consumer_log,
                                                        fit_check_raft_group,

@@ -24,7 +24,7 @@ enum misfit_kind {
     MISFIT_OTHER,      /* The files are a version that the journal has never seen, from before or after it. */
     MISFIT_EARLIER,    /* The journal is ahead of the files, which lack writes that it relies on. */
     MISFIT_INCOMPLETE, /* The files are not those of the journal, and lack a block that they list. */
-    MISFIT_PUT_BACK,   /* Journal segments are present that a later one records as retired. */
+    MISFIT_PUT_BACK,   /* The directory is an older copy, with files that the journal has removed. */
     MISFIT_STALE,      /* Segments are present that a later one records as retired. */
 };
 

@@ -49,9 +49,9 @@ static bool is_unknown_version(struct fit *f, slice dir, const char *name, struc
 
 /* ---- the directory ---- */
 
-/* A directory's changed identity (base/disk.h) alone proves nothing: copying a store changes it, and so does
- * moving the directory after the crash. A moved directory, however, lacks the files that were removed. */
-bool fit_is_directory_an_outdated_copy(struct fit *f, const struct fit_path *dir, struct verdict *v)
+/* A changed directory identity (base/disk.h) alone proves nothing, since moving the store also changes it. So
+ * the directory counts as an old copy only if it still has a file that the journal records as removed. */
+bool fit_was_dir_replaced_by_old_copy(struct fit *f, const struct fit_path *dir, struct verdict *v)
 {
     char name[48];
     struct disk_stat there, file;
@@ -61,12 +61,12 @@ bool fit_is_directory_an_outdated_copy(struct fit *f, const struct fit_path *dir
     bool has_removed_file = false;
     for (size_t i = dir->first; i != NO_EDIT; i = f->next[i]) {
         const struct journal_entry *e = &f->edits[i];
-        if (e->kind != JOURNAL_BASIS) { /* The journal creates or removes the directory itself. */
+        if (e->kind != JOURNAL_BASIS) { /* A new or removed directory voids the earlier entries. */
             has_removed_file = false;
         } else if (e->offset == there.identity || e->offset == BASIS_UNKNOWN) {
             return false;
         } else if (!has_removed_file && e->offset != BASIS_ABSENT && i + 1 < f->count && f->counts[i + 1] &&
-                   basis_edit_removes_block_or_index(e + 1)) {
+                   basis_is_block_or_index_removal(e + 1)) {
             snprintf(name, sizeof name, "msgs/%.*s", (int)path_name(e[1].path).len,
                      (const char *)path_name(e[1].path).ptr);
             has_removed_file = fit_stat(f, dir->item.key, name, &file) == 0;

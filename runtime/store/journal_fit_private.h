@@ -74,8 +74,9 @@ int fit_read(struct fit *, slice dir, const char *name, struct byte_buf *out);
 int fit_stat(struct fit *, slice dir, const char *name, struct disk_stat *out);
 
 /* ---- journal_fit_files.c ---- */
-/* Returns true, and fills the verdict, if the directory is an old copy that still has removed messages. */
-bool fit_is_directory_an_outdated_copy(struct fit *, const struct fit_path *dir, struct verdict *);
+/* Returns true, and fills *verdict, if the directory has been replaced by an old copy of itself, which still
+ * has a file that the journal records as removed. */
+bool fit_was_dir_replaced_by_old_copy(struct fit *, const struct fit_path *dir, struct verdict *);
 /* Each returns true with a verdict if the file in the directory proves a misfit. */
 bool fit_check_meta(struct fit *, const struct fit_path *dir, struct verdict *);
 bool fit_check_consumer_log(struct fit *, const struct fit_path *dir, struct verdict *);

@@ -6,7 +6,7 @@
 #include <errno.h>
 
 static const char *const update_set[] = {"meta.key", "meta.inf",
-                                         "meta.sum"}; /* Only the Go server writes meta.key.new. */
+                                         "meta.sum"}; /* The Go server may leave a meta.key.new too. */
 static const char *const convert_set[] = {"meta.inf", "meta.sum", "o.dat", "meta.key"};
 #define UPDATE_SUFFIX  ".new"
 #define CONVERT_SUFFIX ".conv"
@@ -59,7 +59,7 @@ static enum store_rc finish_interrupted_go_meta_update(struct disk *d, const cha
     if (rc != STORE_OK)
         return rc == STORE_NOT_FOUND ? STORE_OK : rc;
     rc = check_file_against_meta_sum(
-        d, dir, key, "meta.inf"); /* If both files match meta.sum, meta.inf.new may not be durable. */
+        d, dir, key, "meta.inf"); /* If meta.inf matches too, keep it: meta.inf.new may not be durable. */
     return rc == STORE_NOT_FOUND ? files_finish_set(d, dir, UPDATE_SUFFIX, update_set, 2) : rc;
 }
 

@@ -44,15 +44,16 @@ struct meta_file {
     size_t key_len;
 };
 
-/* `sum_key` hashes meta.sum; with check_sum false it must exist but may say anything. `context` is that of
- * meta.key. Finishes a replacement that a crash cut short, also one of the Go server. */
+/* Reads meta.inf. `sum_key` is the key of the hash in meta.sum, which must exist but is verified only with
+ * `check_sum`. `context` is the context for decrypting meta.key. First completes an update that a crash of
+ * midge or the Go server has interrupted. */
 enum meta_fault meta_read(struct disk *, const char *dir, const struct hash_key *sum_key, bool check_sum,
                           const struct store_keys *, slice context, struct meta_file *);
 /* Returns true, and empties `json`, if the document is damaged but its key is right. A caller that knows the
  * document may then write it again. */
 bool meta_lacks_only_document(enum meta_fault, struct meta_file *);
 void meta_free(struct meta_file *);
-/* The type of a local file that is freed at the end of its scope. */
+/* Declares a struct meta_file variable that is freed at the end of its scope. */
 #define SCOPED_META [[gnu::cleanup(meta_free)]] struct meta_file
 
 /* Write the document, sealed under `key` when that is not NULL. */

@@ -12,8 +12,8 @@
  * If the store closes first, it keeps one of the two documents. */
 enum store_rc store_save_meta(struct store *, slice meta);
 
-/* A space at the end of meta.inf marks a stream that has a tier.db. Other servers ignore the space, whereas
- * they would refuse a new JSON member. Every update removes it. Both functions block on the disk. */
+/* A trailing space in meta.inf says that the stream has a tier.db. Other servers ignore the space, but would
+ * refuse a new JSON member. Each rewrite of meta.inf drops the space. Both functions block on the disk. */
 enum store_rc store_set_tier_flag_in_meta(struct store *);
 enum store_rc store_meta_has_tier_flag(struct store *, bool *is_marked);
 

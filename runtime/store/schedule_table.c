@@ -155,7 +155,7 @@ enum store_rc schedule_table_stored(struct schedule_table *t, const struct sched
         own->seq = m->seq;
         wait_for(t, own, m->next);
     } else if (own != NULL && !slice_eq(m->scheduler, m->subject)) {
-        erase(t, own); /* Any other message on the subject takes the schedule's place, also a fired one. */
+        erase(t, own); /* A message on a schedule's subject cancels it, unless that schedule produced it. */
     }
     struct entry *made_by = m->scheduler.len > 0 ? find(t, m->scheduler) : NULL;
     if (made_by != NULL && m->purge)

@@ -151,10 +151,10 @@ void storage_port_free(struct storage_port *p)
     free(p);
 }
 
-static void run_groups(struct storage *st, struct storage_job *jobs);
+static void run_group_commits(struct storage *st, struct storage_job *jobs);
 static bool run_bulk_job(struct storage *st);
 
-void storage_begin_stop(struct storage_port *p)
+void storage_begin_shutdown(struct storage_port *p)
 {
     p->is_stopping = true;
     p->storage->is_stopping = true;
@@ -175,8 +175,8 @@ int storage_close(struct storage *st)
     while (st->held.first != NULL)
         queue_push(&st->waiting, queue_take(&st->held));
     if (st->waiting.first != NULL)
-        run_groups(st, queue_take_all(&st->waiting));
-    storage_try_file_system_sync(st);
+        run_group_commits(st, queue_take_all(&st->waiting));
+    storage_try_shared_sync(st);
     st->is_stopping = false;
     while (storage_close_released(st) || storage_empty_trash(st)) {
     }
@@ -230,12 +230,13 @@ static bool is_fsync_only_job(const struct storage_job *j)
     return j->direct && j->sync && j->write_count > 0;
 }
 
-static uint64_t shared_sync_ticket_needed_by_job(const struct storage_job *j)
+static uint64_t ticket_needed_to_skip_fsync(const struct storage_job *j)
 {
     return is_fsync_only_job(j) ? j->ticket : UINT64_MAX;
 }
 
-/* Returns how many of these jobs' fsyncs a shared sync would replace, or 0 if the first job is synced. */
+/* Returns how many fsyncs a shared sync would save the list of jobs that begins at `j`. Returns 0 if an
+ * earlier shared sync has already covered the writes of the first job. */
 static size_t count_shareable_fsyncs(const struct storage *st, const struct storage_job *j)
 {
     size_t count = 0;
@@ -254,7 +255,7 @@ static struct storage_file *group_files(struct storage_job *jobs, size_t *count)
     for (struct storage_job *j = jobs; j != NULL; j = j->next) {
         for (size_t i = 0; j->sync && !j->in_order && j->rc == 0 && i < j->write_count; i++) {
             struct storage_file *f = j->writes[i].file;
-            f->group_ticket = f->in_group ? UINT64_MAX : shared_sync_ticket_needed_by_job(j);
+            f->group_ticket = f->in_group ? UINT64_MAX : ticket_needed_to_skip_fsync(j);
             if (f->in_group)
                 continue;
             f->in_group = true;
@@ -323,8 +324,9 @@ static void add_time(struct storage *st, const struct storage_job *j)
                                                          .offset = (uint64_t)env_wall_ns(st->opt.env)});
 }
 
-/* Applies all of the job but its `edits`. The writes come first, while their files are open. They stay even
- * if a later step lacks descriptors, since a replay repeats them. */
+/* Applies a journaled job's writes, and then the edits in `ahead`; those in `edits` are left for later. The
+ * writes come first, while their files are open. If an edit then finds no free file descriptor, the writes
+ * are not undone, because a journal replay would repeat them anyway. */
 static int apply_journaled_job(struct storage *st, struct storage_job *j)
 {
     int rc = writes_late(j) ? write_all(j) : 0;
@@ -337,16 +339,16 @@ static int apply_journaled_job(struct storage *st, struct storage_job *j)
     return rc;
 }
 
-/* A job cannot be refused once it is in the journal, so its file is opened before that. During the server's
- * stop this is skipped: no replies are sent, and all streams' last writes must fit into one group commit. */
-static bool must_open_file_before_journal_write(const struct storage_job *j)
+/* A job cannot be refused once it is in the journal, so its file is opened first. A stopping server skips
+ * this, because it sends no replies and must fit all streams' last writes into one group commit. */
+static bool must_open_file_before_journaling(const struct storage_job *j)
 {
     return j->ahead.count > 0 && j->write_count > 0 && !j->writes[0].file->storage->is_stopping;
 }
 
 static int pin_descriptor_for_job(const struct storage_job *j)
 {
-    if (!must_open_file_before_journal_write(j) || j->writes[0].file->is_pinned)
+    if (!must_open_file_before_journaling(j) || j->writes[0].file->is_pinned)
         return 0;
     const int rc = descriptors_pin(j->writes[0].file->file);
     j->writes[0].file->is_pinned = rc == 0;
@@ -440,7 +442,7 @@ static int finish_job(struct storage *st, struct storage_job *j)
     if (rc == 0 && j->then != NULL)
         rc = j->then(j);
     if (rc == 0 && j->new_names != NULL &&
-        !shared_sync_covers(st->opt.disk, shared_sync_ticket_needed_by_job(j), j->new_names))
+        !shared_sync_has_made_path_durable(st->opt.disk, ticket_needed_to_skip_fsync(j), j->new_names))
         rc = disk_sync_dir(st->opt.disk, j->new_names);
     if (rc == 0 && (j->settle || j->forget != NULL))
         rc = storage_settle(st, j);
@@ -598,7 +600,7 @@ static void run_group(struct storage *st, struct storage_job *jobs)
     if (needs_journal)
         sync_by_journal(st, jobs);
     if (st->opt.wake_bulk == NULL)
-        shared_sync_run(st->opt.disk, count_shareable_fsyncs(st, jobs));
+        shared_sync_perform_if_faster(st->opt.disk, count_shareable_fsyncs(st, jobs));
     sync_each(jobs, files);
     if (st->opt.parallel)
         gather_end(&st->gather, st->requests, atomic_exchange(&st->early_requests, 0), monotonic_ns());
@@ -608,12 +610,12 @@ static void run_group(struct storage *st, struct storage_job *jobs)
 }
 
 /* Runs the jobs in order. They form one group commit, unless that needs too many descriptors. */
-static void run_groups(struct storage *st, struct storage_job *jobs)
+static void run_group_commits(struct storage *st, struct storage_job *jobs)
 {
     while (jobs != NULL) {
         struct storage_job *group = jobs, **end = &group;
         for (size_t pins = 0, most = PINS_MIN; *end != NULL; end = &(*end)->next) {
-            pins += must_open_file_before_journal_write(*end);
+            pins += must_open_file_before_journaling(*end);
             if (pins > most && pins > (most = descriptors_budget(st->opt.disk)))
                 break;
         }
@@ -656,7 +658,7 @@ bool storage_run(struct storage *st)
     struct storage_job *jobs = queue_take_all(&st->waiting);
     st->groups++;
     pthread_mutex_unlock(&st->lock);
-    run_groups(st, jobs);
+    run_group_commits(st, jobs);
     storage_shed_segments(st);
     storage_confirm_journal(st);
     bool closed = st->opt.wake_bulk == NULL && (storage_close_released(st) || storage_empty_trash(st));
@@ -753,7 +755,7 @@ static bool run_bulk_job(struct storage *st)
     if (j == NULL)
         return false;
     if (is_fsync_only_job(j) && !shared_sync_has_succeeded_since(st->opt.disk, j->ticket))
-        shared_sync_run(st->opt.disk, fsyncs);
+        shared_sync_perform_if_faster(st->opt.disk, fsyncs);
     j->next = NULL;
     j->rc = begin_job(st, j);
     struct storage_file *files = group_files(j, &count);
@@ -787,7 +789,7 @@ void storage_submit(struct storage_port *p, struct storage_job *j)
     j->port = p;
     j->rc = 0;
     j->stage = JOB_PLAIN;
-    j->ticket = shared_sync_ticket(st->opt.disk);
+    j->ticket = shared_sync_take_ticket(st->opt.disk);
     j->journaled = j->safe = false;
     bool bulk = j->direct && st->opt.wake_bulk != NULL;
     pthread_mutex_lock(&st->lock);

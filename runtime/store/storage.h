@@ -1,20 +1,19 @@
 /* storage.h: makes writes durable, many at a time (group commit).
  *
- * Stores hand over extents of bytes for their blocks, and edits of their small files (storage_edit.h). A
- * storage gathers what all stores have handed over meanwhile, writes it, syncs once, and completes the jobs
- * in the order of their submission, those that only append first. One group is in work while the next one
- * gathers. A group is written to its files and to the shared journal. Only the journal is synced, and the
- * files follow in the background. A large write syncs its own file instead. A crash leaves what was
- * acknowledged in the files or in the journal: storage_open repeats the edits, and file_store_open puts
- * journalled bytes back into the blocks.
+ * Stores hand over extents of bytes for their blocks, and edits of their small files (storage_edit.h). The
+ * storage writes all waiting jobs as one *group*, syncs once, and completes them in order of submission,
+ * except that pure appends come first. The next group collects meanwhile. A group is written to its files and
+ * to the shared journal. Only the journal is synced, and the files follow in the background. A large write
+ * syncs its own file instead. A crash leaves what was acknowledged in the files or in the journal:
+ * storage_open repeats the edits, and file_store_open puts journalled bytes back into the blocks.
  *
  * Threads. storage_run is called by one thread at a time (a storage thread, or the only thread there is).
- * With `wake_bulk` there is another one beside it, for storage_run_bulk. That thread takes the large writes
- * and the fsyncs for which no reply waits, so that they never stand in front of a group.
- * Each shard has a port: what it submits completes on it, when the shard calls storage_poll. `wake` tells the
- * storage thread that there is work, `notify` tells the shard that completions wait; both may be called from
- * any thread and do nothing but signal. Without a wake hook the storage works inline: storage_submit runs the
- * group itself and storage_poll has its completions at once (tests, simulators, tools).
+ * With `wake_bulk` a second thread calls storage_run_bulk. That *bulk thread* does the large writes and the
+ * fsyncs for which no reply waits, so that they never delay a group. Each shard has a port: what it submits
+ * completes on it, when the shard calls storage_poll. `wake` tells the storage thread that there is work,
+ * `notify` tells the shard that completions wait; both may be called from any thread and do nothing but
+ * signal. Without a wake hook the storage works inline: storage_submit runs the group itself and storage_poll
+ * has its completions at once (tests, simulators, tools).
  *
  * Memory handed over stays untouched until the completion. Errors are -errno. */
 #ifndef STORE_STORAGE_H

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #define REMAINS_MAX 1024
-#define DIRECT_MAX  8          /* The most edits of one job that may create their files without a rename. */
+#define DIRECT_MAX  8          /* Only this many edits of a list may skip the temporary file. */
 #define EDIT_MAX    (1u << 30) /* bytes */
 #define SECTOR      512u       /* bytes */
 
@@ -390,9 +390,10 @@ static int write_temporary_replacement(struct storage *st, const struct journal_
     return storage_write_at(st->opt.disk, staged, DISK_CREATE | DISK_TRUNC, 0, e->bytes);
 }
 
-/* Only leading edits count. They need no temporary file, because nothing reads a new directory before it has
- * a meta.inf, or a first blocks.db before that is recorded. */
-static size_t count_creations_without_rename(const struct storage_edits *l)
+/* Returns how many edits at the start of the list may create their files without a temporary file. A partial
+ * file is harmless there: nothing reads a new directory before it has a meta.inf, and a start does not trust
+ * a blocks.db before its INVENTORY_WITNESS file exists. */
+static size_t count_edits_without_temp_file(const struct storage_edits *l)
 {
     size_t count = 0;
     if (l->items[0].kind != JOURNAL_MKDIR)
@@ -403,9 +404,8 @@ static size_t count_creations_without_rename(const struct storage_edits *l)
     return count;
 }
 
-/* Writes a missing file directly, and sets *is_created if it then exists. An existing file is staged. */
-static int create_file_or_stage_replacement(struct storage *st, const struct journal_entry *e,
-                                            bool *is_created)
+/* Creates a missing file directly and sets *is_created. For an existing file, writes a temporary file. */
+static int create_or_stage_file(struct storage *st, const struct journal_entry *e, bool *is_created)
 {
     struct disk_file *f;
     int rc = disk_open_lasting(st->opt.disk, path_of(e), DISK_WRITE | DISK_CREATE | DISK_EXCL, &f);
@@ -417,13 +417,13 @@ static int create_file_or_stage_replacement(struct storage *st, const struct jou
     return n < 0 ? (int)n : rc;
 }
 
-/* Does the part of an edit that needs disk space, and that leaves the files' valid contents unchanged.
- * `is_created` is NULL unless the edit may create its file directly. */
-static int stage(struct storage *st, const struct journal_entry *e, bool *is_created)
+/* Prepares an edit: does the steps that need disk space, without changing any file's valid content. If
+ * `is_created` is not NULL, a missing file is created under its final name, and *is_created is set. */
+static int stage_edit(struct storage *st, const struct journal_entry *e, bool *is_created)
 {
     struct disk *d = st->opt.disk;
     if (journal_replaces(e))
-        return is_created != NULL ? create_file_or_stage_replacement(st, e, is_created)
+        return is_created != NULL ? create_or_stage_file(st, e, is_created)
                                   : write_temporary_replacement(st, e);
     int rc = e->kind == JOURNAL_MKDIR ? storage_make_dir(d, path_of(e), e->offset)
              : e->kind == JOURNAL_WRITE
@@ -440,7 +440,7 @@ static void unstage(struct storage *st, const struct storage_edits *l, const boo
     for (size_t i = l->count; i-- > 0;) {
         name_staged(&l->items[i], staged);
         if (journal_replaces(&l->items[i]))
-            /* If the unlink fails, the next staged file overwrites this one. */
+            /* A leftover temporary file is overwritten by the next edit. */
             (void)disk_unlink(st->opt.disk, i < DIRECT_MAX && created[i] ? path_of(&l->items[i]) : staged);
         else if (l->items[i].kind == JOURNAL_MKDIR)
             (void)disk_rmdir(st->opt.disk, path_of(&l->items[i]));
@@ -486,8 +486,8 @@ static bool replaces_metadata(const struct storage_edits *l, char dir[DISK_PATH_
  * page, and after a power cut the replay repairs it.
  */
 
-/* Returns whether the edits may overwrite their files in place. Except during a stop, a file must fit into
- * one sector, so that it cannot tear: a copy of the store may lack the journal that would repair it. */
+/* Returns whether the edits may overwrite their files in place. Unless the server is stopping, a file must
+ * fit into one sector, because a torn file could end up in a copy of the store that lacks the journal. */
 static bool may_apply_edits_in_place(const struct storage *st, const struct storage_edits *l,
                                      bool is_stopping)
 {
@@ -504,9 +504,9 @@ static bool may_apply_edits_in_place(const struct storage *st, const struct stor
 
 enum overwritten { OVERWRITTEN, UNTOUCHED, SPOILED };
 
-/* Overwrites a small file in place. Only a log may shrink, because its reader ignores a stale end. A file
- * whose fsync has failed needs a new inode. */
-static enum overwritten overwrite(struct storage *st, const struct journal_entry *e, int flags)
+/* Overwrites a small file in place. Only a JOURNAL_WRITE may shrink it, because such a file's reader ignores
+ * stale bytes at the end. A file whose fsync has failed is left untouched, because it needs a new inode. */
+static enum overwritten overwrite_in_place(struct storage *st, const struct journal_entry *e, int flags)
 {
     struct disk_file *file;
     struct disk_stat old;
@@ -524,10 +524,9 @@ static enum overwritten overwrite(struct storage *st, const struct journal_entry
     return !fits ? UNTOUCHED : is_written && is_closed ? OVERWRITTEN : SPOILED;
 }
 
-/* Applies the edits in place. A failed edit is retried later, and the journal stays until that succeeds.
- * Returns false and changes nothing if the job is to be staged instead, so that its failure leaves the files
- * of a running server as they were. */
-static bool apply_in_place(struct storage *st, const struct storage_edits *l, int *first_rc)
+/* Applies the edits in place. A failed edit is retried later, and the journal is kept until it succeeds.
+ * Returns false, without changing a file, if the caller must use temporary files instead. */
+static bool apply_edits_in_place(struct storage *st, const struct storage_edits *l, int *first_rc)
 {
     const bool is_stopping = st->is_stopping;
     if (!may_apply_edits_in_place(st, l, is_stopping))
@@ -535,7 +534,7 @@ static bool apply_in_place(struct storage *st, const struct storage_edits *l, in
     for (size_t i = 0; i < l->count; i++) {
         const struct journal_entry *e = &l->items[i];
         bool begun = true;
-        const enum overwritten result = overwrite(st, e, is_stopping ? DISK_CREATE : 0);
+        const enum overwritten result = overwrite_in_place(st, e, is_stopping ? DISK_CREATE : 0);
         if (result == UNTOUCHED && i == 0 && !is_stopping)
             return false;
         int rc = result == OVERWRITTEN ? 0 : write_temporary_replacement(st, e);
@@ -555,10 +554,10 @@ static int apply_edits_via_staged_files(struct storage *st, const struct storage
     char dir[DISK_PATH_MAX];
     struct path_lock lock;
     bool created[DIRECT_MAX] = {};
-    const size_t direct = count_creations_without_rename(l);
+    const size_t direct = count_edits_without_temp_file(l);
     int rc = 0;
     for (size_t i = 0; rc == 0 && i < l->count; i++)
-        rc = stage(st, &l->items[i], i < direct ? &created[i] : NULL);
+        rc = stage_edit(st, &l->items[i], i < direct ? &created[i] : NULL);
     /* meta_read on another thread must not find the new meta.sum with the old meta.inf. */
     bool goes_on = rc == 0, begun = false, is_locked = replaces_metadata(l, dir);
     if (is_locked)
@@ -588,7 +587,7 @@ int storage_edits_apply(struct storage *st, const struct storage_edits *l)
     if (l->count == 0)
         return 0;
     pthread_mutex_lock(&st->edit_lock);
-    if (!apply_in_place(st, l, &rc))
+    if (!apply_edits_in_place(st, l, &rc))
         rc = apply_edits_via_staged_files(st, l);
     pthread_mutex_unlock(&st->edit_lock);
     return rc;
@@ -716,7 +715,7 @@ int storage_sync_edited(struct storage_file *f, uint64_t ticket)
     int rc = repairs ? repair_edited_file(f) : 0;
     pthread_mutex_unlock(&st->edit_lock);
     /* A block is synced through its own storage_file, which must be the one that sees an fsync error. */
-    if (is_done || shared_sync_covers(st->opt.disk, ticket, f->path))
+    if (is_done || shared_sync_has_made_path_durable(st->opt.disk, ticket, f->path))
         return rc;
     rc = storage_sync_path(st->opt.disk, f->path, &is_file);
     pthread_mutex_lock(&st->edit_lock);

@@ -5,7 +5,7 @@
  *
  *   1. The storage writes them to the journal. They are durable from here on.
  *   2. It changes the files, without an fsync, and completes the job.
- *   3. It fsyncs the files and their directories before it retires the segment, in the background.
+ *   3. It fsyncs the files and their directories in the background, before it retires the journal segment.
  *
  * A start after a crash repeats step 2 from the journal. So a file is never replaced by content that is not
  * durable. A job that fails has changed no file, unless a rename or the write of a small file in place
@@ -61,11 +61,11 @@ struct storage *storage_of(const struct storage_port *);
 /* [any] Reports that a message was erased, of which the journal may have a copy. After a later storage_tick,
  * and at most every five seconds, the storage retires and unlinks all journal segments. */
 void storage_note_erase(struct storage *);
-/* [any] Starts to delete the present journal segments. Returns a number for storage_is_journal_drop_done.
- * Requests that arrive meanwhile share the next deletion. */
+/* [any] Starts deleting all current journal segments. Returns a ticket for storage_is_journal_drop_done.
+ * Requests that arrive during a deletion share the next one. */
 uint64_t storage_drop_journal_segments(struct storage *);
-/* [any] Returns whether that request's journal segments are deleted; true for 0. Failures are retried. */
-bool storage_segments_are_dropped(struct storage *, uint64_t ticket);
+/* [any] Returns whether the ticket's journal segments are deleted (true for 0). Failures are retried. */
+bool storage_is_journal_drop_done(struct storage *, uint64_t ticket);
 /* Runs the storage's periodic work. One thread calls it every second, with the monotonic time in ns. It also
  * has the segments removed when they are much larger than the present load needs. */
 void storage_tick(struct storage *, int64_t now);

@@ -14,7 +14,7 @@
 #define SYNCS_PER_STEP 64 /* The files of an old segment, or released ones, that one step syncs. */
 #define STATS_PER_FSYNC \
     128 /* A file that a shared sync has covered needs only a stat. This many stats count as one fsync. */
-#define FILES_PER_STEP 1024 /* The most files of an old journal segment that one step examines. */
+#define FILES_PER_STEP 1024 /* The most files of a journal segment that sync_next_files examines at once. */
 /* The least time in ns between two retirements that erases cause. */
 #define ERASE_RETIRE_INTERVAL_NS INT64_C(5000000000)
 /* With this many segments, group commits wait for the oldest to retire. */
@@ -132,7 +132,7 @@ void storage_file_unref(struct storage_file *f)
 
 void storage_mark_file_unsynced(struct storage_file *f)
 {
-    const uint64_t ticket = shared_sync_ticket(f->storage->opt.disk);
+    const uint64_t ticket = shared_sync_take_ticket(f->storage->opt.disk);
     uint64_t old = 0;
     while (old < ticket && !atomic_compare_exchange_weak(&f->unsynced, &old, ticket)) {
     }
@@ -300,7 +300,7 @@ static int sync_file(struct storage_file *f, uint64_t ticket)
             return rc;
         forget_suspect(st, f->dir, f->block); /* The file was deleted, so its bytes no longer matter. */
     }
-    if (shared_sync_covers(st->opt.disk, ticket, f->path))
+    if (shared_sync_has_made_path_durable(st->opt.disk, ticket, f->path))
         return 0;
     reserve_suspect(f);
     rc = storage_sync_parent_dirs(f);
@@ -315,8 +315,8 @@ static int sync_file(struct storage_file *f, uint64_t ticket)
     return rc;
 }
 
-/* With the ticket 0 this syncs only a dirty file. `unsynced` is cleared first, because the group commit may
- * write to the file during the fsync. */
+/* Ticket 0 means that the caller has no write to sync, so only a file with `unsynced` set is synced. That
+ * field is cleared before the fsync, because a group commit may write to the file meanwhile. */
 int storage_sync_file_up_to_ticket(struct storage_file *f, uint64_t ticket)
 {
     int rc = 0;
@@ -393,7 +393,7 @@ static size_t count_files_awaiting_fsync(const struct storage_file *f)
     return count;
 }
 
-/* Thousands of streams may fall idle together, and each file takes several fsyncs. */
+/* Closes files in batches, because thousands of streams may fall idle together and each file needs fsyncs. */
 bool storage_close_released(struct storage *st)
 {
     size_t count = 0, most = st->opt.parallel ? SYNCS_PER_STEP : 1;
@@ -409,7 +409,7 @@ bool storage_close_released(struct storage *st)
     *end = NULL;
     pthread_mutex_unlock(&st->lock);
     if (count_files_awaiting_fsync(first) > 0)
-        shared_sync_run(st->opt.disk, waiting);
+        shared_sync_perform_if_faster(st->opt.disk, waiting);
     if (count > 0)
         storage_in_parallel(st, &(struct storage_calls){next_released, close_released, &first},
                             count_files_awaiting_fsync(first));
@@ -495,8 +495,8 @@ void storage_tick(struct storage *st, int64_t now)
     if (quiet < QUIET_DUE && atomic_compare_exchange_strong(&st->quiet, &quiet, quiet + 1) &&
         quiet + 1 == QUIET_DUE && st->opt.wake != NULL)
         st->opt.wake(st->opt.wake_ctx);
-    /* An erase has been pending since the last tick, so deleting the journal segments may have failed. */
-    const bool is_overdue = !storage_segments_are_dropped(st, st->tick.shed_requested);
+    /* Retry if a deletion of the journal segments, requested before the last tick, is still unfinished. */
+    const bool is_overdue = !storage_is_journal_drop_done(st, st->tick.shed_requested);
     st->tick.shed_requested = atomic_load(&st->shed_requested);
     if (now >= st->tick.shed_after && atomic_exchange(&st->erased, false))
         st->tick.shed_after = now + ERASE_RETIRE_INTERVAL_NS;
@@ -517,7 +517,7 @@ uint64_t storage_drop_journal_segments(struct storage *st)
     return ticket;
 }
 
-bool storage_segments_are_dropped(struct storage *st, uint64_t ticket)
+bool storage_is_journal_drop_done(struct storage *st, uint64_t ticket)
 {
     return atomic_load(&st->shed_done) >= ticket;
 }
@@ -527,7 +527,7 @@ static bool is_dropping_journal_segments(const struct storage *st)
     return st->dirty != NULL && st->dirty->next != NULL && st->dirty->generation <= st->shed_through;
 }
 
-static void finish_journal_drop_if_done(struct storage *st)
+static void complete_journal_drop_if_done(struct storage *st)
 {
     if (!is_dropping_journal_segments(st))
         atomic_store(&st->shed_done, st->shed_ticket);
@@ -542,7 +542,7 @@ void storage_shed_segments(struct storage *st)
     st->shed_through = journal_generation(st->journal);
     if (journal_end_reuse(st->journal) == 0 && begin_segment(st) == 0) {
         st->shed_ticket = ticket;
-        finish_journal_drop_if_done(st);
+        complete_journal_drop_if_done(st);
         return;
     }
     st->journal_broken = true; /* The next group tries a new segment, and reports the error. */
@@ -630,12 +630,12 @@ static size_t count_pending_fsyncs(const struct dirty_list *l)
     return count;
 }
 
-void storage_try_file_system_sync(struct storage *st)
+void storage_try_shared_sync(struct storage *st)
 {
     size_t count = 0;
     for (const struct dirty_list *l = st->dirty; l != NULL; l = l->next)
         count += count_pending_fsyncs(l);
-    shared_sync_run(st->opt.disk, count);
+    shared_sync_perform_if_faster(st->opt.disk, count);
 }
 
 /* Syncs the next files of a segment that takes no more entries. After a failure the next call tries the same
@@ -644,7 +644,7 @@ static int sync_next_files(struct storage *st, struct dirty_list *l)
 {
     size_t count = 0, unsynced = 0, most = st->opt.parallel ? SYNCS_PER_STEP : SYNCS_PER_STEP / 4;
     if (l->synced == 0)
-        shared_sync_run(st->opt.disk, count_pending_fsyncs(l));
+        shared_sync_perform_if_faster(st->opt.disk, count_pending_fsyncs(l));
     for (; l->synced + count < l->count && unsynced < most && count < FILES_PER_STEP; count++)
         unsynced += awaits_fsync(l->files[l->synced + count]);
     struct sync_step s = {.files = l->files + l->synced, .left = count};
@@ -677,7 +677,7 @@ static int retire_oldest(struct storage *st)
     pthread_mutex_unlock(&st->claim_lock);
     if (rc == 0) {
         drop_oldest_list(st);
-        finish_journal_drop_if_done(st);
+        complete_journal_drop_if_done(st);
     }
     return rc;
 }

@@ -33,7 +33,7 @@ static void note_path(struct survey *s, const char *path)
 
 /* Records which of `path` and the paths below it have changed after `since`. Returns true if `path` itself
  * has changed. DEPTH_MAX bounds the recursion. */
-static bool note_changes(struct survey *s, const char *path, int64_t since, unsigned depth)
+static bool collect_changed_paths(struct survey *s, const char *path, int64_t since, unsigned depth)
 {
     char below[DISK_PATH_MAX];
     SCOPED_FILES l = {0};
@@ -49,7 +49,7 @@ static bool note_changes(struct survey *s, const char *path, int64_t since, unsi
         since = EVERYTHING;
     for (size_t i = 0; rc == 0 && i < l.count; i++) {
         if (files_path(below, path, l.names[i]))
-            has_new_names |= note_changes(s, below, since, depth + 1);
+            has_new_names |= collect_changed_paths(s, below, since, depth + 1);
     }
     /* An empty file needs only its name, and the open of a FIFO would block. */
     if ((has_changed && (there.is_dir || there.size > 0)) || has_new_names)
@@ -101,7 +101,7 @@ static void sync_path(void *ctx, void *item)
 static int sync_since(struct storage *st, int64_t since)
 {
     struct survey s = {.storage = st};
-    note_changes(&s, st->dir, since, 0);
+    collect_changed_paths(&s, st->dir, since, 0);
     note_parents(&s, since);
     if (s.paths.failed)
         s.rc = -ENOMEM;

@@ -85,11 +85,12 @@ struct storage_job {
     struct storage_job *next;          /* from here on the storage's own */
     struct storage_job *older, *newer; /* among the jobs whose edits are not applied yet */
     struct storage_port *port;         /* NULL: detached */
-    /* See is_held in storage.c. A job is JOB_DELIVERED when it has entered its port's completions. */
+    /* A JOB_RECREATES job creates a directory whose earlier removal must be synced first, and then becomes
+     * JOB_REMOVAL_SYNCED. A job is JOB_DELIVERED when it has entered its port's completions. */
     enum { JOB_PLAIN, JOB_RECREATES, JOB_REMOVAL_SYNCED, JOB_DELIVERED } stage;
     uint64_t group;       /* the number of the group that takes it; 0: it is held, or for the bulk thread */
     uint64_t bulk_before; /* for follows_bulk */
-    uint64_t ticket;      /* The shared sync ticket that covers all writes before the job. */
+    uint64_t ticket;      /* The shared sync ticket that covers all writes made before this job. */
     int rc;
 };
 

@@ -54,12 +54,12 @@ struct storage_file {
     /* Serializes the file's fsyncs, because the kernel reports a failure only once. */
     pthread_mutex_t syncing;
     struct suspect *spare; /* under `syncing`: the record for a failure of the next fsync */
-    /* 0, or the ticket (base/shared_sync.h) of the last change that is durable only in the journal. */
+    /* The ticket (base/shared_sync.h) of the file's last write that is durable only in the journal, or 0. */
     _Atomic uint64_t unsynced;
     atomic_bool vote_unsynced; /* tav.idx needs an fsync too. See storage_file_add_vote. */
     /* The generation of the dirty list that the file joined last. It belongs to the thread of storage_run. */
     uint64_t listed;
-    uint64_t group_ticket; /* The shared sync ticket of the writes in the running group commit. */
+    uint64_t group_ticket; /* The group commit skips this file's fsync if a shared sync covers this. */
     bool is_pinned;        /* [the thread of storage_run] The running group commit holds the descriptor. */
     /* The file is part of the running group. This field and the next two belong to the thread that runs the
      * store's job. */
@@ -100,7 +100,7 @@ struct storage_port {
     struct job_queue done;    /* under the storage's lock */
     pthread_cond_t completed; /* each port has its own, so that a completion wakes no other port's owner */
     bool plugged, owes_wake;  /* These belong to the port's owner. See storage_plug. */
-    bool is_stopping;         /* This field belongs to the port's owner too. See storage_begin_stop. */
+    bool is_stopping;         /* Set by storage_begin_shutdown. Only the port's thread uses it. */
 };
 
 struct storage {
@@ -130,7 +130,7 @@ struct storage {
     struct suspect *suspects;      /* The files whose fsync has failed. Under the lock. */
     struct storage_file *released; /* under the lock: the files that only dirty lists still keep open */
     size_t released_count;         /* under the lock */
-    atomic_bool is_stopping;       /* A port has called storage_begin_stop. */
+    atomic_bool is_stopping;       /* A shard has called storage_begin_shutdown: the server is stopping. */
     pthread_mutex_t claim_lock;    /* for the journal's claims */
     int64_t fence_paid_until;      /* monotonic ns; see check_fence */
     struct journal *journal;
@@ -152,11 +152,11 @@ struct storage {
         int64_t shed_after, review_after;
         /* The values of `journaled` at the last size review and when all segments were last dropped. */
         uint64_t at_review, at_shed;
-        uint64_t shed_requested; /* the value of `shed_requested` at the last tick */
+        uint64_t shed_requested; /* the last request for a journal deletion that the previous tick saw */
     } tick;                      /* belongs to storage_tick's thread */
     /* The seconds since the last group of the journal, up to QUIET_DONE; see storage_confirm_journal. */
     atomic_uint quiet;
-    _Atomic uint64_t shed_requested, shed_done; /* The last journal deletion requested, and done. */
+    _Atomic uint64_t shed_requested, shed_done; /* The last requested and completed journal deletions. */
     uint64_t shed_ticket;  /* The value for `shed_done` once the current journal segments are deleted. */
     uint64_t shed_through; /* the segments up to this generation are unlinked as soon as possible */
 
@@ -193,7 +193,7 @@ void storage_in_parallel(const struct storage *st, const struct storage_calls *c
 void storage_mark_file_unsynced(struct storage_file *f);
 /* Fsyncs a file, and records a failure for storage_suspect. */
 int storage_sync_file(struct storage_file *f);
-/* Works like storage_sync_file for the writes up to a ticket, which a shared sync may have covered. */
+/* Like storage_sync_file, but skips the fsync if a shared sync has covered the writes up to `ticket`. */
 int storage_sync_file_up_to_ticket(struct storage_file *f, uint64_t ticket);
 /* Works like storage_sync_file, but skips a file that is durable already. Waits for an fsync that another
  * thread has begun. */
@@ -225,7 +225,7 @@ bool storage_retire_step(struct storage *st);
 /* [bulk thread] Syncs some files of the segment that is retiring. Returns false if there is none. */
 bool storage_sync_retiring(struct storage *st);
 /* Tries to replace the fsyncs that all journal segments still need by one sync of the file system. */
-void storage_try_file_system_sync(struct storage *st);
+void storage_try_shared_sync(struct storage *st);
 /* Syncs the files of all segments, and retires all segments except the current one. */
 int storage_retire_all(struct storage *st);
 /* Writes ahead one chunk of the space that the current segment will need. Returns true if it did any work. */
@@ -249,8 +249,9 @@ int storage_edits_apply(struct storage *st, const struct storage_edits *);
 int storage_edits_without_journal(struct storage *st, struct storage_job *, int rc);
 /* Records that a job has failed, if it removes a directory. */
 void storage_edits_note_failure(struct storage *, const struct storage_edits *, int rc);
-/* Ensures that a block's directory entry and key file are synced before their journal entries are retired. It
- * is for a failed job whose records are kept. Both files exist already. */
+/* Call it for a job that failed after its writes were safely journaled. If the job has created a block, the
+ * storage then syncs the block's directory entry and key file before it retires the journal segment. The
+ * block and the key file must exist. */
 void storage_edits_sync_block_files(struct storage *, const struct storage_edits *);
 /* Adds the paths of the edits to the current segment's list. Call it before they are written to the journal,
  * because a failed write may still leave them there. */
@@ -259,7 +260,8 @@ int storage_edits_list(struct storage *st, const struct storage_edits *);
 int storage_make_dir(struct disk *, const char *path, uint64_t parents);
 /* Fsyncs a file or directory, unless it is missing. Sets *is_file if it got as far as a file's fsync. */
 int storage_sync_path(struct disk *, const char *path, bool *is_file);
-/* Makes the changes of an edited file or directory up to the ticket durable. The caller holds f->syncing. */
+/* Fsyncs an edited file or directory, unless a shared sync has covered `ticket`. The caller holds f->syncing.
+ */
 int storage_sync_edited(struct storage_file *f, uint64_t ticket);
 /* Removes a file or a tree without an fsync, meta.inf first. */
 int storage_remove_path(struct disk *, const char *path);

@@ -28,11 +28,10 @@ struct replay {
     struct storage *storage;
     struct table later;   /* The paths whose earlier edits are superseded. */
     struct table changed; /* the files and directories to sync */
-    uint64_t ticket;      /* the shared_sync_ticket of the replayed edits */
+    uint64_t ticket;      /* A shared sync that covers this ticket has made the replayed edits durable. */
     struct named *next;   /* The next item of `changed` to sync. */
 };
 
-/* Returns the path's item, which it adds if need be. */
 static struct named *find_or_add_path(struct table *t, slice path)
 {
     struct named *n = table_get(t, path);
@@ -153,9 +152,10 @@ static void sync_changed(void *ctx, void *item)
     char dir[DISK_PATH_MAX];
     bool is_file;
     snprintf(dir, sizeof dir, "%.*s", (int)storage_parent(n->item.key).len, n->path);
-    int rc = n->renew                                    ? files_errno(files_renew_or_sync(d, n->path, dir))
-             : shared_sync_covers(d, r->ticket, n->path) ? 0
-                                                         : storage_sync_path(d, n->path, &is_file);
+    int rc = n->renew ? files_errno(files_renew_or_sync(d, n->path, dir))
+             : shared_sync_has_made_path_durable(d, r->ticket, n->path)
+                 ? 0
+                 : storage_sync_path(d, n->path, &is_file);
     n->rc = rc == -ENOENT ? 0 : rc;
 }
 
@@ -163,8 +163,8 @@ static int sync_all_changed(struct replay *r, const bool *counts)
 {
     struct storage *st = r->storage;
     int rc = 0;
-    r->ticket = shared_sync_ticket(st->opt.disk);
-    shared_sync_run(st->opt.disk, r->changed.count);
+    r->ticket = shared_sync_take_ticket(st->opt.disk);
+    shared_sync_perform_if_faster(st->opt.disk, r->changed.count);
     r->next = table_item_after(&r->changed, NULL);
     storage_in_parallel(st, &(struct storage_calls){next_changed, sync_changed, r}, r->changed.count);
     r->next = table_item_after(&r->changed, NULL);

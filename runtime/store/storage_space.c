@@ -1,15 +1,15 @@
-/* Keeps room on the disk for the changes that free it: acks, purges, deletions and the replay at a start.
+/* Keeps room on the disk for the changes that free space: acks, purges, deletions and the replay at a start.
  *
- * The *headroom* is free space that new messages may not take. Other programs ignore that, so a *reserve*
- * file holds more space, and is deleted when half of the headroom is gone. The file has no content, only
- * allocated blocks. Such a program soon takes that space too, so a second file stays until the next start,
- * which needs room to replay the journal after a power cut. All functions may be called on any thread. */
+ * The *headroom* is free space that new messages may not use. Other programs can still fill it, so an empty
+ * *reserve* file holds preallocated space, and is deleted when half of the headroom is gone. Since those
+ * programs may take the freed space as well, a second reserve file is kept until the next start, which needs
+ * room to replay the journal after a power cut. All functions may be called on any thread. */
 #include "store/files.h"
 #include "store/room.h"
 #include "store/storage_private.h"
 
 #define RESERVE_FILE     "midge.reserve"
-#define START_FILE       "midge.reserve.start" /* This file has half the size of the reserve. */
+#define START_FILE       "midge.reserve.start" /* The reserve for the next start; it has half the size. */
 #define HEADROOM_MAX     (UINT64_C(64) << 20)
 #define HEADROOM_PART    8                     /* On a small disk, the headroom is 1/8 of the disk. */
 #define RESERVE_PART     4                     /* The reserve is 1/4 of the headroom. */
@@ -31,8 +31,8 @@ void storage_drop_reserve(struct storage *st)
     delete_reserve_file(st, START_FILE);
 }
 
-/* Returns whether the file has its space. A file system that cannot allocate ahead leaves it empty, which
- * counts too. The headroom still applies there. */
+/* Creates the file and preallocates `size` bytes. Returns false if it cannot be opened or the disk is full.
+ * On a file system without preallocation the file stays empty, and the result is true. */
 static bool preallocate_file(struct storage *st, const char *name, uint64_t size)
 {
     char path[DISK_PATH_MAX];
@@ -55,7 +55,7 @@ static void adjust_reserve(struct storage *st, uint64_t space, uint64_t headroom
         st->has_reserve = preallocate_file(st, RESERVE_FILE, headroom / RESERVE_PART);
         (void)preallocate_file(st, START_FILE,
                                headroom / RESERVE_PART /
-                                   2); /* If this fails, a start tries the replay anyway. */
+                                   2); /* This space is for the next start, which tries without it too. */
     }
     st->adjusts_reserve = false;
 }

@@ -177,7 +177,7 @@ struct store_progress {
     uint64_t written;     /* counts changes */
     uint64_t durable;     /* the durable watermark: changes up to here survive a power cut */
     uint64_t durable_seq; /* the highest sequence that may be shown when nothing undurable may be */
-    /* After a failure, the rollback keeps the messages up to this sequence, even beyond `durable`. */
+    /* Messages up to this sequence survive the rollback after a write error, even beyond `durable_seq`. */
     uint64_t kept_seq;
 };
 
@@ -217,8 +217,8 @@ struct store_hooks {
     /* With marker_ttl_ns: this message has expired; `last_of_subject` when all of its subject have. The owner
      * removes it (or replaces it by a marker) through calls of its own, later. */
     void (*expired)(void *ctx, const struct store_msg *m, enum store_expire_why why, bool last_of_subject);
-    /* Returns the first sequence that max_age must not remove. store_expire_range ignores it if its caller
-     * gives a range. */
+    /* Returns the sequence from which on max_age must not remove messages. The store does not apply this
+     * exemption when store_expire_range is given an explicit range. */
     uint64_t (*spared_from)(void *ctx);
     /* A line for the server's log. */
     void (*log)(void *ctx, int level, const char *line); /* 0 debug, 1 notice, 2 warning, 3 error */

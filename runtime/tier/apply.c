@@ -308,7 +308,7 @@ static enum store_rc apply_versioned_record(struct tier *t, struct tier_record r
     if (has_discarded_erased(&t->manifest, garbage))
         tier_save_record(t, SLICE_EMPTY, SAVE_SOON);
     update_ownership(t, kind);
-    if (kind == TIER_CHECKPOINT && t->leading.upload == NULL) /* Another leader has stored this checkpoint. */
+    if (kind == TIER_CHECKPOINT && t->leading.upload == NULL) /* Another leader wrote the checkpoint. */
         tier_resume_grace_period_clock(t);
     upload_check_recorded(t);
     tier_fold(t);

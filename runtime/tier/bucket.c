@@ -78,8 +78,8 @@ static uint64_t device_of(struct disk *disk, const char *path)
     return st.inode >> 32;
 }
 
-/* Returns whether the root lies on the root file system, although that is probably not intended: it is below
- * a directory for mount points, or the store has a volume of its own, as in a container. */
+/* Returns whether the bucket's directory is on the same device as "/", although that is probably not
+ * intended: it is below /mnt or /media, or the store has a volume of its own, as in a container. */
 static bool is_volume_probably_unmounted(const struct directory *d)
 {
     uint64_t system = device_of(d->disk, "/");
@@ -89,10 +89,11 @@ static bool is_volume_probably_unmounted(const struct directory *d)
             device_of(d->disk, d->witness) != system);
 }
 
-/* Returns true if the marker file may be created in the root. Before a server's first put, a missing marker
- * cannot reveal a missing mount, so fstab and the file systems are checked instead. `midge tier init` has no
- * local directory that records the first put, and accepts any root. */
-static bool may_mark(const struct directory *d, struct bucket_error *e)
+/* Returns true if the marker file, which shows that the tier's volume is mounted, may be created in the root.
+ * Before a server's first put the marker is missing even on a mounted volume, so fstab and the devices are
+ * checked instead. `midge tier init` has no local directory in which to record the marker (`witness`), and
+ * accepts any root. */
+static bool may_create_mount_marker(const struct directory *d, struct bucket_error *e)
 {
     char point[DISK_PATH_MAX];
     if (d->witness[0] == '\0')
@@ -113,7 +114,8 @@ static bool prepare_put(const struct directory *d, const char *key, char path[DI
 {
     struct disk_stat st;
     bool marked;
-    if (!is_mounted(d, &marked, e) || (!marked && !may_mark(d, e)) || !path_of(d, BUCKET_MARKER, path, e))
+    if (!is_mounted(d, &marked, e) || (!marked && !may_create_mount_marker(d, e)) ||
+        !path_of(d, BUCKET_MARKER, path, e))
         return false;
     enum store_rc rc = disk_stat(d->disk, d->root, &st) == 0 ? STORE_OK : files_make_dir(d->disk, d->root);
     if (rc == STORE_OK && !marked && (rc = files_write_plain(d->disk, path, SLICE_EMPTY)) == STORE_OK)
@@ -218,7 +220,7 @@ static bool dir_remove(struct bucket *b, const char *key, struct bucket_error *e
     return true;
 }
 
-/* BUCKET_KEY_MAX bounds the depth. */
+/* BUCKET_KEY_MAX bounds the depth of the recursion. */
 static bool dir_list(struct bucket *b, const char *prefix, bucket_key_fn fn, void *ctx,
                      struct bucket_error *e)
 {

@@ -56,11 +56,10 @@ struct bucket {
 /* Writes the reason, with "?" in place of every byte that is not printable ASCII. Returns false. */
 __attribute__((format(printf, 2, 3))) bool bucket_fail(struct bucket_error *, const char *format, ...);
 
-/* Returns a bucket whose objects are files under `dir`. The first put creates `dir`, but not its parent, and
- * leaves a marker in it. It also notes that in the local directory `witness`, which may be NULL. From then on
- * a directory without the marker counts as not mounted. Before the first put, only fstab (base/mounts.h) or a
- * place on the root file system can reveal a missing mount, so `log`, which may be NULL, gets a warning when
- * the marker is written. */
+/* Returns a bucket whose objects are files under `dir`. The first put creates `dir`, but not its parent,
+ * writes a marker file there, and records this in the local directory `witness`. From then on, a missing
+ * marker means that `dir` is not mounted. Before that, a missing mount can only be guessed (base/mounts.h),
+ * so writing the marker logs a warning. `witness` and `log` may be NULL. */
 struct bucket *bucket_directory(struct disk *, const char *dir, const char *witness, struct log *log);
 #define BUCKET_MARKER "midge.directory"
 

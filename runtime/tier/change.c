@@ -369,7 +369,7 @@ static uint64_t op_trusted_first(struct store *s)
     struct tier *t = tier_of(s);
     struct store_state st;
     tier_state(s, &st);
-    if (!tier_may_read(t, 0) || tier_has_local_read_missed_message(t, (struct store_range){1, st.first}))
+    if (!tier_may_read(t, 0) || tier_local_read_may_have_gap(t, (struct store_range){1, st.first}))
         return 1;
     return t->manifest.remote_msgs > 0 ? st.first : store_trusted_first(t->local);
 }

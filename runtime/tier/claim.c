@@ -149,7 +149,8 @@ bool claim_find_later_checkpoint(struct tier_service *s, struct tier_claim *c, e
     bool is_right_bucket = v == CLAIM_SUCCEEDED;
     if (v == CLAIM_SUCCEEDED && (v = follow_links(s, c, &c->tip, e)) == CLAIM_HOLDS)
         v = find_tip(s, c, e);
-    /* This key exists as long as the history does, so it identifies the right bucket. */
+    /* The bucket keeps the link to the stream's first checkpoint as long as that history exists. If it has
+     * that link, a missing checkpoint means an outdated store, and not a misconfigured bucket. */
     link_key(c, (struct tier_object){0}, key);
     if (v == CLAIM_UNKNOWN ||
         (v == CLAIM_MISSING && !is_right_bucket && !service_find(s, key, &is_right_bucket, e)))

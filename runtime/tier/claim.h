@@ -69,8 +69,9 @@ enum claim_verdict {
  * fails. */
 struct tier_claim claim_of(const struct manifest *);
 enum claim_verdict claim_prove(struct tier_service *, struct tier_claim *, struct bucket_error *);
-/* Call this after the bucket has refused the claim. Sets *is_outdated if the bucket has a later checkpoint of
- * the same stream, but never for another bucket or a rehearsed recovery. Returns false on a bucket error. */
+/* Call this after claim_prove has refused the stream the use of its objects. Sets *is_outdated if the bucket
+ * has a later checkpoint of this stream. A wrong bucket does not count, nor does a recovery of the stream
+ * elsewhere by itself. Returns false on a bucket error. */
 bool claim_find_later_checkpoint(struct tier_service *, struct tier_claim *, enum claim_verdict,
                                  bool *is_outdated, struct bucket_error *);
 /* Sets *found to whether the bucket has a marker object with this suffix for the claim's checkpoint. */

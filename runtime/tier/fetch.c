@@ -457,8 +457,8 @@ static uint32_t part_for(const struct tier_segment *s, const struct index_entry 
 }
 
 /* Returns the index entry after the last one of the chunk or piece that holds `e`. */
-const struct index_entry *tier_end_of_loaded_entries(const struct tier_segment *s,
-                                                     const struct index_entry *e)
+const struct index_entry *tier_find_end_of_loaded_chunk(const struct tier_segment *s,
+                                                        const struct index_entry *e)
 {
     return s->index->entries + s->index->chunks[has_chunk(s, e->chunk) ? e->chunk : piece_of(s, e)].end;
 }

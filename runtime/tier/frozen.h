@@ -28,8 +28,8 @@ void frozen_drop(struct frozen **frozen);
  * Drops the copy if the segment does not continue it, or on allocation failure. `budget` is that of
  * fold_next. */
 void frozen_add(struct frozen **, struct tier_object, uint64_t from, slice fields, size_t budget);
-/* Prepares the copy for a checkpoint: gives it the live manifest's garbage, checkpoint and pending objects.
- */
+/* Prepares the frozen manifest for a checkpoint. It copies the garbage list, the previous checkpoint and the
+ * announced but unfinished uploads from `live`. */
 void frozen_take_lineage(struct frozen *, const struct manifest *live);
 
 #endif

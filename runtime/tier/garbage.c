@@ -1,15 +1,15 @@
 /* Deletes the objects that the manifest lists as garbage.
  *
- * An object is *released* by the first checkpoint without it, so only the writer that has stored that
- * checkpoint deletes it. It is deleted a grace period later, and until then an older checkpoint can bring its
- * messages back. It is deleted a second time after BUCKET_LATE_NS, in case a put that was reported as failed
- * has completed since. Only then is it forgotten.
+ * The first checkpoint that omits an object *releases* it, and only the writer of that checkpoint deletes the
+ * object. The deletion follows after a grace period, during which an older checkpoint can restore the
+ * messages. It is repeated after BUCKET_LATE_NS, in case a put that was reported as failed has completed
+ * since. Only then does the object leave the garbage list.
  *
- * The grace period counts only while the stream is open, so no wall clock shortens it. Each checkpoint
- * records that time with the objects that it releases, and a start or another replica continues from there.
+ * Grace periods are measured on a clock that runs only while the stream is open, so a jump of the wall clock
+ * cannot shorten them. Checkpoints record that clock, and a restart or a new leader continues from there.
  *
- * An erase, a reclaim and a full bucket skip the grace period, but nothing skips the time in which the
- * original of a clone can object (claim.h). */
+ * An erase, `tier reclaim` and a full bucket skip the grace period. In a cloned store, nothing skips the wait
+ * that lets the original server dispute a deletion (claim.h). */
 #include "tier/tier_private.h"
 
 #include "base/must.h"
@@ -67,8 +67,9 @@ static void deletion_done(struct tier_job *job)
     free(d);
 }
 
-/* Returns the grace period clock at the last checkpoint that dropped an object, or 0 if none has. */
-static int64_t last_garbage_release_time(const struct manifest *m)
+/* Returns the time of the last checkpoint that released an object, or 0 if none has. The time is on the clock
+ * that runs only while the stream is open (see above). */
+static int64_t find_latest_grace_period_start(const struct manifest *m)
 {
     int64_t last = 0;
     for (const struct tier_garbage *g = m->garbage; g < m->garbage + m->garbage_count; g++)
@@ -78,12 +79,12 @@ static int64_t last_garbage_release_time(const struct manifest *m)
 
 void tier_resume_grace_period_clock(struct tier *t)
 {
-    int64_t last = last_garbage_release_time(&t->manifest), wall = env_wall_ns(t->service->env);
+    int64_t last = find_latest_grace_period_start(&t->manifest), wall = env_wall_ns(t->service->env);
     t->clock = last > 0 ? last : wall > 2 ? wall : 2;
     t->clock_at = env_mono_ns(t->service->env);
 }
 
-bool tier_grace_clock_needs_checkpoint(struct tier *t)
+bool tier_must_save_grace_period_clock(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     int64_t interval = (int64_t)max_u64((uint64_t)atomic_load(&t->service->grace) / 4, CLOCK_SAVE_MIN_NS);
@@ -95,34 +96,35 @@ bool tier_grace_clock_needs_checkpoint(struct tier *t)
     return waits;
 }
 
-static bool is_erased_segment(const struct tier_garbage *g)
+static bool is_segment_without_grace_period(const struct tier_garbage *g)
 {
     return g->urgent && !g->object.is_checkpoint && g->since != 0 && g->released != 0;
 }
 
-/* Returns whether an old checkpoint may list a segment that must be deleted at once. Such a checkpoint
- * reveals the subject of an erased message, or is not encrypted. */
-static bool checkpoint_may_list_erased_segment(const struct manifest *m,
-                                               const struct tier_garbage *checkpoint)
+/* Returns whether an old checkpoint may list a segment that must be deleted at once. The checkpoint must then
+ * be deleted too, because it reveals an erased message's subject or is not encrypted. */
+static bool may_list_segment_to_delete_now(const struct manifest *m, const struct tier_garbage *checkpoint)
 {
     for (const struct tier_garbage *g = m->garbage; g < m->garbage + m->garbage_count; g++) {
-        if (is_erased_segment(g) && g->object.version < checkpoint->object.version &&
+        if (is_segment_without_grace_period(g) && g->object.version < checkpoint->object.version &&
             checkpoint->released <= g->released)
             return true;
     }
     return false;
 }
 
-/* The operator does so by `tier reclaim` or by lowering a limit. A lower limit does not count for messages
- * whose replacements still wait for their upload. */
-static bool has_operator_waived_grace_period(const struct tier *t, const struct tier_garbage *g)
+/* Returns whether garbage may be deleted before its grace period ends. The operator allows that by running
+ * `tier reclaim` or by lowering a stream limit. A lowered limit counts only once the messages that survived
+ * the last purge are uploaded, because they may be the new versions of the purged data. */
+static bool is_grace_period_waived(const struct tier *t, const struct tier_garbage *g)
 {
     return tier_reclaims(t, g) ||
            (t->leading.has_lower_limit && t->leading.replaced_after <= t->manifest.uploaded);
 }
 
-/* Returns true if the object is to be deleted now. A segment that the stored checkpoint lists is deleted only
- * if the operator has given it up, and if not even a new checkpoint fits into the bucket. */
+/* Returns true if the object is to be deleted now. A segment that the latest checkpoint still lists is
+ * deleted only if the bucket is too full for a new checkpoint and the operator has waived the grace period.
+ */
 static bool is_due_for_deletion(const struct tier *t, const struct tier_garbage *g, bool is_full, bool erases)
 {
     if (g->deletions > 0)
@@ -131,12 +133,12 @@ static bool is_due_for_deletion(const struct tier *t, const struct tier_garbage 
     if (g->object.version <= t->manifest.borrowed)
         return false;
     if (g->released == 0)
-        return is_full && t->leading.checkpoint_is_stuck && has_operator_waived_grace_period(t, g) &&
+        return is_full && t->leading.checkpoint_is_stuck && is_grace_period_waived(t, g) &&
                !g->object.is_checkpoint && !g->replaced;
     int64_t grace = atomic_load(&t->service->grace);
     return g->urgent || is_full || grace == 0 || tier_reclaims(t, g) ||
-           wrap_sub(tier_grace_period_clock(t), g->released) >= grace ||
-           (erases && g->object.is_checkpoint && checkpoint_may_list_erased_segment(&t->manifest, g));
+           wrap_sub(tier_read_grace_period_clock(t), g->released) >= grace ||
+           (erases && g->object.is_checkpoint && may_list_segment_to_delete_now(&t->manifest, g));
 }
 
 /* Checkpoints are deleted first, so that no recovery uses one whose segments are being deleted. */
@@ -146,7 +148,7 @@ static void start_deletion(struct tier *t)
     struct deletion batch = {.job = {.work = delete_objects, .done = deletion_done}};
     bool is_full = service_is_full(t->service), erases = false;
     for (size_t i = 0; !erases && i < m->garbage_count; i++)
-        erases = is_erased_segment(&m->garbage[i]);
+        erases = is_segment_without_grace_period(&m->garbage[i]);
     for (size_t n = 0; n < 2 * m->garbage_count && batch.count < BATCH; n++) {
         size_t i = n < m->garbage_count ? n : n - m->garbage_count;
         if (m->garbage[i].object.is_checkpoint == (i == n) &&

@@ -1,9 +1,10 @@
-/* The local store of a stream without replicas may lack messages that the bucket has: after damage, after a
- * power cut with sync_interval, or when a crash has interrupted a removal. New replicas inherit those gaps.
- * The stream then evicts up to the newest incomplete segment, so that the bucket serves them. Like any
- * eviction, that first needs the objects, and readers wait at the gaps meanwhile.
+/* An unreplicated stream's local store may lack messages that the bucket has: after damage, a power cut with
+ * sync_interval, or a crash during a removal. Replicas added later inherit the gaps. The stream then evicts
+ * all segments up to the newest one with a gap, so that their messages are read from the bucket. Until the
+ * objects are verified and evicted, readers wait at the gaps.
  *
- * A replica's disk can also be ahead of its manifest for a moment, so a replica repeats the comparison. */
+ * The tier finds gaps by comparing each segment's message count with the local store. A replica may briefly
+ * have removed messages that its manifest still counts, so it repeats that comparison. */
 #include "store/loss.h"
 #include "tier/tier_private.h"
 
@@ -49,7 +50,7 @@ enum store_rc tier_compare_disk(struct tier *t)
     return rc == STORE_OK ? tier_save_now(t) : rc;
 }
 
-void tier_find_messages_disk_lacks(struct tier *t)
+void tier_find_local_gaps(struct tier *t)
 {
     t->uncompared = UINT64_MAX;
     find_incomplete(t);
@@ -73,7 +74,8 @@ static const struct tier_segment *next_to_evict(const struct tier *t)
     return i < m->count && m->segments[i]->first <= t->incomplete ? m->segments[i] : NULL;
 }
 
-/* The store's record of losses is used, because its counts include damaged messages until it rereads them. */
+/* Returns the part of `r` in which an unreplicated store has lost messages, or a zeroed range. It uses the
+ * store's record of losses, because the store's counts include damaged messages until it rereads them. */
 static struct store_range lost_part_of_range(const struct tier *t, struct store_range r)
 {
     const struct store_range lost = store_loss_of(t->local).span;
@@ -81,7 +83,7 @@ static struct store_range lost_part_of_range(const struct tier *t, struct store_
     return lost.first != 0 && r.first <= r.last && !t->view.replicated ? r : (struct store_range){0};
 }
 
-void tier_compare_new_damage_to_segments(struct tier *t)
+void tier_check_new_local_damage(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     size_t ranges = 0;
@@ -100,7 +102,7 @@ void tier_compare_new_damage_to_segments(struct tier *t)
     t->options.wake(t->options.hooks.ctx);
 }
 
-bool tier_disk_may_lack_segment_messages(struct tier *t, const struct tier_segment *s)
+bool tier_may_disk_lack_segment_msgs(struct tier *t, const struct tier_segment *s)
 {
     return s->first > t->manifest.split && s->first <= max_u64(t->incomplete, t->uncompared) &&
            (has_fewer_messages_locally(t, s) ||
@@ -118,7 +120,7 @@ const struct tier_segment *tier_find_awaited_lost_segment(struct tier *t)
     return NULL;
 }
 
-/* A follower never waits, because that would change how it applies the Raft log. */
+/* Returns false on a follower, because a read that waited would change how it applies the Raft log. */
 bool tier_awaits_eviction(struct tier *t, uint64_t from)
 {
     return from <= t->incomplete && next_to_evict(t) != NULL && (!t->view.replicated || t->view.leads);
@@ -134,10 +136,10 @@ bool tier_eviction_fails(struct tier *t)
 
 struct gap_search {
     const struct tier_segment *segment;
-    uint64_t found; /* The first sequence in a gap that the segment may have, or 0. */
+    uint64_t found; /* The first locally missing sequence that the segment may have, or 0. */
 };
 
-static bool find_segment_message_in_local_gap(void *ctx, uint64_t first, uint64_t last)
+static bool search_gap_in_segment(void *ctx, uint64_t first, uint64_t last)
 {
     struct gap_search *g = ctx;
     const struct tier_segment *s = g->segment;
@@ -157,11 +159,11 @@ static uint64_t find_sequence_missing_locally(struct tier *t, const struct tier_
 {
     struct gap_search g = {s, 0};
     r = (struct store_range){max_u64(r.first, s->first), min_u64(r.last, s->last)};
-    (void)tier_local_gaps(t, r, find_segment_message_in_local_gap, &g);
+    (void)tier_local_gaps(t, r, search_gap_in_segment, &g);
     return s->msgs == 0 ? 0 : g.found != 0 ? g.found : lost_part_of_range(t, r).first;
 }
 
-const char *tier_describe_lost_segment_wait(struct tier *t, const struct tier_segment *s)
+const char *tier_format_lost_object_error(struct tier *t, const struct tier_segment *s)
 {
     bucket_fail(
         &t->wait_text,
@@ -173,17 +175,17 @@ const char *tier_describe_lost_segment_wait(struct tier *t, const struct tier_se
     return t->wait_text.text;
 }
 
-bool tier_has_local_read_missed_message(struct tier *t, struct store_range r)
+bool tier_local_read_may_have_gap(struct tier *t, struct store_range r)
 {
     const struct manifest *m = &t->manifest;
-    tier_compare_new_damage_to_segments(t);
+    tier_check_new_local_damage(t);
     r = (struct store_range){max_u64(r.first, m->split + 1),
                              min_u64(r.last, max_u64(t->incomplete, t->uncompared))};
     if (r.first > r.last)
         return false;
     for (size_t i = manifest_position(m, r.first); i < m->count && m->segments[i]->first <= r.last; i++) {
         const struct tier_segment *s = m->segments[i];
-        if (find_sequence_missing_locally(t, s, r) != 0 && tier_disk_may_lack_segment_messages(t, s)) {
+        if (find_sequence_missing_locally(t, s, r) != 0 && tier_may_disk_lack_segment_msgs(t, s)) {
             t->stalled = tier_eviction_fails(t) || s->lost || t->troubles[TIER_READING].backoff.failures > 1;
             return true;
         }
@@ -204,9 +206,10 @@ uint64_t tier_count_missing_locally(struct tier *t, uint64_t *bytes)
     return lacking;
 }
 
-/* The segments at both ends of `lost` must have more messages than the disk. Otherwise the loss happened
- * before their upload, and they lack the messages too. */
-static bool is_loss_covered_by_segments(struct tier *t, struct store_range lost)
+/* Returns whether the bucket has the messages that the disk has lost. A segment that was uploaded after the
+ * loss lacks them too, and has as many messages as the disk has in its range. So the segments with the first
+ * and the last lost sequence must each have more messages than the disk. */
+static bool can_bucket_fill_local_loss(struct tier *t, struct store_range lost)
 {
     const struct manifest *m = &t->manifest;
     const struct tier_segment *first = manifest_find(m, lost.first), *last = manifest_find(m, lost.last);
@@ -214,12 +217,12 @@ static bool is_loss_covered_by_segments(struct tier *t, struct store_range lost)
            has_fewer_messages_locally(t, first) && has_fewer_messages_locally(t, last);
 }
 
-static void forget_loss_if_covered(struct tier *t)
+static void clear_local_loss_covered_by_tier(struct tier *t)
 {
     const struct store_range lost = store_loss_of(t->local).span, covered = t->covered_loss;
     if (lost.first == 0 || t->view.replicated)
         return;
-    if (t->manifest.split < lost.last && is_loss_covered_by_segments(t, lost))
+    if (t->manifest.split < lost.last && can_bucket_fill_local_loss(t, lost))
         t->covered_loss = lost;
     if (tier_find_awaited_lost_segment(t) != NULL)
         t->covered_loss = (struct store_range){0};
@@ -232,9 +235,9 @@ static void forget_loss_if_covered(struct tier *t)
 void tier_compare_turn(struct tier *t)
 {
     const uint64_t incomplete = t->incomplete, uncompared = t->uncompared;
-    tier_compare_new_damage_to_segments(t);
+    tier_check_new_local_damage(t);
     if (t->incomplete > 0)
-        forget_loss_if_covered(t);
+        clear_local_loss_covered_by_tier(t);
     if (t->incomplete > 0 && t->view.replicated && tier_is_time(t, t->leading.compare_at)) {
         t->leading.compare_at = t->view.now + NS_PER_SECOND;
         tier_turn_in(t, NS_PER_SECOND);

@@ -38,7 +38,7 @@ static void record_inspection(struct tier *t, struct tier_segment *s, bool found
     s->lost = !found;
     t->changes += is_news;
     if (is_news && tier_must_wait_for_lost_object(t, s))
-        tier_log(t, 3, "%s", tier_describe_lost_segment_wait(t, s));
+        tier_log(t, 3, "%s", tier_format_lost_object_error(t, s));
     else if (is_news && tier_can_repair(t, s))
         tier_log(t, 2,
                  "has the sequences %llu to %llu only on its disks, because its tier has lost their object",
@@ -65,7 +65,7 @@ static void inspection_done(struct tier_job *job)
 bool tier_must_wait_for_lost_object(struct tier *t, const struct tier_segment *s)
 {
     return s->lost && (t->settings.skip < s->first || t->settings.skip > s->last) &&
-           tier_disk_may_lack_segment_messages(t, s);
+           tier_may_disk_lack_segment_msgs(t, s);
 }
 
 bool tier_can_repair(struct tier *t, const struct tier_segment *s)

@@ -9,8 +9,8 @@
 #include "store/backup.h"
 #include "tier/service.h"
 
-/* Creates an intake. It borrows the strings. `dir` is the directory
- * that the stream will have. */
+/* Creates the sink that uploads a backup's oldest messages to the tier during a restore. It borrows the
+ * strings. `dir` is the directory that the stream will have. */
 struct restore_outlet *tier_intake_new(struct tier_service *, slice account, slice stream, const char *dir,
                                        bool compress);
 /* Call it after the stream is in its directory, or has failed. NULL is allowed. */

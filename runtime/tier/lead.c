@@ -73,9 +73,9 @@ static void confirm_newest_segment(struct tier *t)
     tier_propose(t, &record);
 }
 
-/* Returns true if the segment has no message left. That includes a lost segment whose messages were removed
- * from the local store or skipped: without its object, a stale segment could never be recounted. */
-static bool is_empty(struct tier *t, const struct tier_segment *s)
+/* Returns true if the segment has no message left. A segment whose object is lost cannot be recounted, so it
+ * also counts as empty once the local store lacks its messages and the stream no longer awaits them. */
+static bool is_segment_empty(struct tier *t, const struct tier_segment *s)
 {
     return s->msgs == 0 || (s->lost && s->first > t->manifest.evicted &&
                             !tier_must_wait_for_lost_object(t, s) && !tier_can_repair(t, s));
@@ -86,7 +86,7 @@ static void drop_empty_segments(struct tier *t, size_t from)
 {
     const struct manifest *m = &t->manifest;
     size_t to = from;
-    while (to < m->count && is_empty(t, m->segments[to]))
+    while (to < m->count && is_segment_empty(t, m->segments[to]))
         to++;
     if (to == from || !tier_may_propose(t))
         return;
@@ -111,13 +111,13 @@ static bool must_free_disk(const struct tier *t)
            atomic_load(t->service->disk_used) - tier_service_cached(t->service) > limit - limit / 10;
 }
 
-void tier_watch_disk(struct tier *t)
+void tier_wake_if_disk_full(struct tier *t)
 {
     if (t != NULL && t->view.leads && must_free_disk(t) && local_state(t).bytes > 0)
         t->options.wake(t->options.hooks.ctx);
 }
 
-/* A segment with a future timestamp counts as old, because the clock was set back by an unknown time. */
+/* A future timestamp means that the clock was set back. The segment's age is unknown, so it counts as old. */
 static bool is_older_than_local_retention(struct tier *t, const struct tier_segment *s)
 {
     return wrap_sub(s->newest_ts, t->view.wall) > CLOCK_TOLERANCE ||
@@ -153,11 +153,11 @@ static void evict(struct tier *t, size_t end)
     uint64_t through = 0;
     for (; i < end; i++) {
         const struct tier_segment *s = m->segments[i];
-        if (s->lost && s->first <= t->incomplete && is_empty(t, s)) {
+        if (s->lost && s->first <= t->incomplete && is_segment_empty(t, s)) {
             drop_empty_segments(t, i);
             return;
         }
-        if (s->lost) /* A lost object may come back, so the segment stays. */
+        if (s->lost) /* Keep the segment, because its lost object may be restored. */
             tier_turn_in(t, INSPECTION_VALID);
         if ((s->stale && s->first > t->incomplete) || s->lost)
             break;
@@ -250,10 +250,10 @@ static bool is_upload_due(struct tier *t)
     return pending >= SMALL_UPLOAD || tier_is_time(t, t->leading.small_upload_at);
 }
 
-/* Starts the upload of a wave. Messages that will be evicted at once may go into larger segments. If the
- * manifest has a purge whose replacing messages are not uploaded yet (frozen.h), the wave leaves room for new
- * messages, so that it can reach the stream's end. */
-static void start_upload(struct tier *t)
+/* Starts the upload of a wave. Messages that will be evicted at once may go into larger segments. If a purge
+ * or rollup has removed values whose successors are not uploaded yet, a recovery could find neither
+ * (frozen.h). The wave then allows for twice the pending bytes, so that it reaches the stream's end. */
+static void start_upload_wave(struct tier *t)
 {
     const struct tier_settings *c = &t->settings;
     uint64_t pending = tier_pending_bytes(t), excess = pending - min_u64(pending, (uint64_t)c->local_bytes);
@@ -338,7 +338,7 @@ static void review_segments(struct tier *t, bool may_merge)
     for (size_t n = 0, first = manifest_position(m, l->review_from); n < m->count; n++) {
         size_t i = (first + n) % m->count;
         const struct tier_segment *s = m->segments[i];
-        if (is_empty(t, s)) {
+        if (is_segment_empty(t, s)) {
             drop_empty_segments(t, i);
             return;
         }
@@ -390,9 +390,9 @@ void tier_before_purge(struct tier *t)
         l->frozen = frozen_new(&t->manifest);
 }
 
-/* Returns whether uploads wait for space that only a checkpoint frees, so that one must be stored in the
- * middle of a change of the manifest. If the change removes messages that newer ones replace, the operator
- * must have run `midge tier reclaim`. */
+/* Returns whether a checkpoint must be written before the pending uploads, as when they need space that only
+ * a checkpoint frees. If those uploads may hold the new versions of purged data, a lack of space counts only
+ * if the operator has run `midge tier reclaim`. */
 static bool checkpoint_cannot_wait(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
@@ -414,7 +414,7 @@ static void start_checkpoint_or_upload(struct tier *t, bool needed)
     }
     /* With a waiting_seq of 0, the messages to upload are not committed or not loaded yet. */
     if (l->waiting_seq != 0 && manifest_size(&t->manifest) < MANIFEST_SIZE_MAX)
-        start_upload(t);
+        start_upload_wave(t);
     tier_turn_in(t, NS_PER_SECOND);
 }
 
@@ -423,7 +423,7 @@ static void consider_checkpoint(struct tier *t, bool upload_is_due)
 {
     const struct manifest *m = &t->manifest;
     struct tier_leading *l = &t->leading;
-    bool needed = tier_grace_clock_needs_checkpoint(t) || m->pending.version != 0 ||
+    bool needed = tier_must_save_grace_period_clock(t) || m->pending.version != 0 ||
                   (m->garbage_count > 0 && m->garbage[m->garbage_count - 1].released == 0) ||
                   (t->settings.on && (m->checkpoint.version == 0 || m->checkpoint_of < m->reshaped ||
                                       !m->modern || l->revives));
@@ -453,7 +453,7 @@ static void choose_upload(struct tier *t)
     if (l->upload != NULL || !due)
         return;
     if (manifest_size(&t->manifest) < MANIFEST_SIZE_MAX) {
-        start_upload(t);
+        start_upload_wave(t);
         return;
     }
     l->rewrote = false;

@@ -117,7 +117,7 @@ struct tier_garbage {
     struct tier_object object;
     uint64_t since;           /* Checkpoints of versions below this one may name the object. */
     struct store_range range; /* For a segment: a range that includes all its sequences. */
-    int64_t released;         /* The grace period clock at the first checkpoint without the object, or 0. */
+    int64_t released;         /* When its grace period began, on the clock of garbage.c; or 0. */
     bool urgent;              /* The object gets no grace period. */
     bool replaced;            /* its messages live on in another segment */
     /* How often the leader has deleted the object, and when it last did so. These two fields are not
@@ -274,7 +274,7 @@ void manifest_insert(struct manifest *, struct tier_segment *);
 void manifest_drop(struct manifest *, size_t from, size_t to);
 /* Turns the object, if there is one, into garbage, and clears it. */
 void manifest_discard(struct manifest *, struct tier_object *, bool urgent);
-/* Turns all announced objects into garbage. There are at most TIER_WAVE_MAX. */
+/* Turns the uploads that the manifest lists as `pending` into garbage. There are at most TIER_WAVE_MAX. */
 void manifest_discard_pending(struct manifest *);
 /* Switches the manifest to the stream's n-th recovery, with the token `owner`. The old checkpoint and the
  * announced uploads become garbage, and the version rises above those of all earlier recoveries. */

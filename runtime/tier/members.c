@@ -12,8 +12,9 @@ struct member_check {
     uint64_t ids[];
 };
 
-/* The ID comes from a peer, so the key spells it in hexadecimal. Release 0.6.0 needs the suffix ".3". */
-static void key_of(uint64_t id, char key[BUCKET_KEY_MAX])
+/* Builds the key of the object by which a server shows that it uses this bucket (members.h). The server's ID
+ * may have any bytes, so it is written in hex. Release 0.6.0 expects the suffix ".3". */
+static void format_server_marker_key(uint64_t id, char key[BUCKET_KEY_MAX])
 {
     struct byte_reader bytes = byte_reader_of(slice_make(&id, sizeof id));
     snprintf(key, BUCKET_KEY_MAX, "midge.servers/%016" PRIx64 ".3", take_u64(&bytes));
@@ -27,7 +28,7 @@ void tier_service_set_member(struct tier_service *s, uint64_t id)
 static bool find_marker(struct tier_service *s, uint64_t id, bool *found, struct bucket_error *e)
 {
     char key[BUCKET_KEY_MAX];
-    key_of(id, key);
+    format_server_marker_key(id, key);
     return service_find(s, key, found, e);
 }
 
@@ -35,7 +36,7 @@ bool members_announce(struct tier_service *s, struct bucket_error *e)
 {
     uint64_t id = atomic_load(&s->member);
     char key[BUCKET_KEY_MAX];
-    key_of(id, key);
+    format_server_marker_key(id, key);
     return id == 0 || service_put(s, key, SLICE_LIT("midge\n"), e);
 }
 

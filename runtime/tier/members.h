@@ -1,9 +1,9 @@
 /* members.h: checks that the replicas of a stream reach the same bucket.
  *
- * A server of a cluster puts the marker midge.servers/ID.3 once its bucket has passed the check of a start or
- * a reload. Every replica looks for the markers of its group when it opens and when the members change. It
- * reports a marker that is missing, and as the leader it evicts nothing meanwhile. The markers stay, so a
- * member that is down holds nothing up. An id is a Raft peer id: eight letters or digits. */
+ * A clustered server writes the marker object midge.servers/ID.3 once it has checked its bucket at a start or
+ * a reload. ID is its Raft peer ID in hex. A replica looks for all members' markers when it opens and when
+ * the members change. If one is missing, the replica reports it and, as leader, evicts nothing. Markers are
+ * never deleted, so a member that is down does not block eviction. */
 #ifndef TIER_MEMBERS_H
 #define TIER_MEMBERS_H
 

@@ -4,7 +4,7 @@
 
 bool tier_may_read(struct tier *t, uint64_t from)
 {
-    tier_compare_new_damage_to_segments(t);
+    tier_check_new_local_damage(t);
     bool awaits = tier_awaits_eviction(t, from);
     t->stalled = (tier_is_recovering(t) && t->troubles[TIER_READING].backoff.failures > 0) ||
                  (awaits && tier_eviction_fails(t));
@@ -190,10 +190,9 @@ static enum store_rc find_one(struct tier *t, uint64_t seq, struct tier_hit *hit
 
 /* Returns `rc`, the result of a local read of first..last, or STORE_AGAIN if the disk lacks a message there.
  */
-static enum store_rc result_or_retry_if_local_gap(struct tier *t, enum store_rc rc, uint64_t first,
-                                                  uint64_t last)
+static enum store_rc check_read_for_local_gap(struct tier *t, enum store_rc rc, uint64_t first, uint64_t last)
 {
-    return rc != STORE_AGAIN && tier_has_local_read_missed_message(t, (struct store_range){first, last})
+    return rc != STORE_AGAIN && tier_local_read_may_have_gap(t, (struct store_range){first, last})
                ? STORE_AGAIN
                : rc;
 }
@@ -207,7 +206,7 @@ enum store_rc tier_load_msg(struct store *s, uint64_t seq, struct store_msg *m)
     if (seq == 0 && t->manifest.remote_msgs > 0)
         return tier_next(s, STORE_ALL, 1, m, NULL);
     if (seq == 0 || seq > t->manifest.split)
-        return result_or_retry_if_local_gap(t, store_load(t->local, seq, m), seq, seq);
+        return check_read_for_local_gap(t, store_load(t->local, seq, m), seq, seq);
     enum store_rc rc = find_one(t, seq, &hit);
     return rc == STORE_OK ? tier_want_message(t, hit.segment, hit.entry, NULL, m) : rc;
 }
@@ -219,7 +218,7 @@ enum store_rc tier_subject_at(struct store *s, uint64_t seq, slice *subject)
     if (!tier_may_read(t, seq == 0 ? 0 : UINT64_MAX))
         return STORE_AGAIN;
     if (seq == 0 || seq > t->manifest.split)
-        return result_or_retry_if_local_gap(t, store_subject_at(t->local, seq, subject), seq, seq);
+        return check_read_for_local_gap(t, store_subject_at(t->local, seq, subject), seq, seq);
     enum store_rc rc = find_one(t, seq, &hit);
     if (rc == STORE_OK)
         *subject = hit.segment->index->subjects[hit.entry->subject].text;
@@ -231,7 +230,7 @@ enum store_rc tier_load_last(struct store *s, slice filter, struct store_msg *m)
     struct tier *t = tier_of(s);
     const struct store_filter f = {.subjects = &filter, .count = 1};
     enum store_rc rc = tier_may_read(t, UINT64_MAX) ? store_load_last(t->local, filter, m) : STORE_AGAIN;
-    rc = result_or_retry_if_local_gap(t, rc, rc == STORE_OK ? m->seq : 0, UINT64_MAX);
+    rc = check_read_for_local_gap(t, rc, rc == STORE_OK ? m->seq : 0, UINT64_MAX);
     if ((rc != STORE_NOT_FOUND && rc != STORE_EOF) || t->manifest.remote_msgs == 0)
         return rc;
     if (tier_plain_filter(f).count == 0)
@@ -250,7 +249,7 @@ enum store_rc tier_next(struct store *s, struct store_filter f, uint64_t from, s
         return rc;
     uint64_t passed = 0;
     rc = store_next(t->local, f, max_u64(from, t->manifest.split + 1), m, &passed);
-    rc = result_or_retry_if_local_gap(t, rc, from, rc == STORE_OK ? m->seq : UINT64_MAX);
+    rc = check_read_for_local_gap(t, rc, from, rc == STORE_OK ? m->seq : UINT64_MAX);
     if (skip != NULL && rc == STORE_EOF)
         *skip = passed;
     return rc;
@@ -262,7 +261,7 @@ enum store_rc tier_prev(struct store *s, struct store_filter f, uint64_t from, s
     struct tier *t = tier_of(s);
     struct store_state st;
     enum store_rc rc = tier_may_read(t, UINT64_MAX) ? store_prev(t->local, f, from, m, skip) : STORE_AGAIN;
-    rc = result_or_retry_if_local_gap(t, rc, rc == STORE_OK ? m->seq : 0, from);
+    rc = check_read_for_local_gap(t, rc, rc == STORE_OK ? m->seq : 0, from);
     if (rc != STORE_EOF)
         return rc;
     tier_state(s, &st);
@@ -271,15 +270,14 @@ enum store_rc tier_prev(struct store *s, struct store_filter f, uint64_t from, s
     return previous_remote(t, f, from, m);
 }
 
-/* Near messages that the local store lacks, this returns at most one message. */
+/* Reads a batch from the local store, or only one message if the local store may have gaps there. */
 static enum store_rc read_local_batch(struct tier *t, struct store_filter f, uint64_t from,
                                       struct store_msg *out, size_t max, size_t *count, uint64_t *next)
 {
     enum store_rc rc = store_batch(t->local, f, max_u64(from, t->manifest.split + 1), out, max, count, next);
-    if (!tier_has_local_read_missed_message(t,
-                                            (struct store_range){from, rc == STORE_EOF ? UINT64_MAX : *next}))
+    if (!tier_local_read_may_have_gap(t, (struct store_range){from, rc == STORE_EOF ? UINT64_MAX : *next}))
         return rc;
-    *count = *count > 0 && !tier_has_local_read_missed_message(t, (struct store_range){from, out->seq});
+    *count = *count > 0 && !tier_local_read_may_have_gap(t, (struct store_range){from, out->seq});
     *next = *count > 0 ? out->seq + 1 : from;
     return *count > 0 ? STORE_OK : STORE_AGAIN;
 }
@@ -299,7 +297,7 @@ enum store_rc tier_batch(struct store *s, struct store_filter f, uint64_t from, 
         return rc;
     const struct segment_index *x = hit.segment->index;
     const uint8_t *body = out->hdr.ptr;
-    for (const struct index_entry *e = hit.entry, *end = tier_end_of_loaded_entries(hit.segment, e);
+    for (const struct index_entry *e = hit.entry, *end = tier_find_end_of_loaded_chunk(hit.segment, e);
          *count < max && e < end; e++) {
         if (!segment_matches(hit.segment, f, e))
             continue;

@@ -1,14 +1,15 @@
 /* Deletes the objects of deleted streams.
  *
- * A *note* in the directory `deleted` lists the stream's directory, its prefix, its successor's marker and
- * its keys, each ended by a NUL. The note is written before the stream's files go, and takes effect once they
- * are gone. Between the keys are the parts of the stream's claim (claim.h), each after a tag.
+ * Each deleted stream has a file, its *note*, in the directory `deleted`. It lists the stream's directory,
+ * its prefix, the key of the next N.owner marker and its object keys, each ended by a NUL, and the tagged
+ * fields of its ownership proof (claim.h). It is written before the stream's files are deleted, and takes
+ * effect afterwards.
  *
  * The note's name shows its stage:
  *
  *     ID        New. Opening the stream withdraws it.
- *     ID+TIME_  Its checkpoint has been missing since that time, so the deletion is not marked yet.
- *     ID+TIME~  The deletion has been marked since that time, and the original of a clone may still object.
+ *     ID+TIME_  Its checkpoint has been missing since that time, so no .deleted marker is written yet.
+ *     ID+TIME~  The .deleted marker exists since then. If this server is a clone, the original may object.
  *     ID+TIME   Objects with erased messages are gone, and the others wait for the grace period from that
  *               time. Then the claim is proved again. A suffix =NS counts the part of that period for which
  *               the server has run, because the wall clock may jump.
@@ -408,8 +409,9 @@ static int64_t rename_to_stage(const struct reaping *r, char stage, int64_t time
                : RETRY_LONG;
 }
 
-/* Renames a deleted stream's file in `deleted` to show that its grace period has run for `counted` ns. */
-static int64_t begin_grace_period(const struct reaping *r, int64_t since, int64_t counted)
+/* Records in the name of a deleted stream's file that its grace period has run for `counted` ns. Returns 0,
+ * or the delay before a retry if the rename has failed. */
+static int64_t save_grace_period_progress(const struct reaping *r, int64_t since, int64_t counted)
 {
     char suffix[24];
     snprintf(suffix, sizeof suffix, "=%" PRId64, counted);
@@ -439,7 +441,8 @@ static int64_t take_next_deletion_step(struct reaping *r, int64_t grace)
         return -1;
     if ((is_new || awaits_objections(r)) && grace > 0 && !r->has[TAG_INTAKE])
         return each_marker(r, mark_as_sure) && remove_keys(r, true)
-                   ? begin_grace_period(r, is_new ? r->wall : r->time, is_new ? 0 : CLAIM_OBJECTION_NS)
+                   ? save_grace_period_progress(r, is_new ? r->wall : r->time,
+                                                is_new ? 0 : CLAIM_OBJECTION_NS)
                    : -1;
     /* Without a grace period, the markers still tell the commands why the checkpoint is gone. */
     if ((is_new && !r->has[TAG_INTAKE] && !each_marker(r, mark_as_sure)) || !delete_all(r))
@@ -483,8 +486,9 @@ static int64_t grace_period_update_interval(int64_t grace)
     return (int64_t)min_u64((uint64_t)grace / 16, BUCKET_LATE_NS);
 }
 
-/* Adds `elapsed` to the time already spent. Returns how long to wait, or -1 if the period is over. */
-static int64_t advance_deleted_stream_grace_period(const struct reaping *r, int64_t grace, int64_t elapsed)
+/* Adds `elapsed` to a deleted stream's grace period. Returns how long to wait, or -1 if the period is over.
+ */
+static int64_t advance_grace_period(const struct reaping *r, int64_t grace, int64_t elapsed)
 {
     const char *suffix = strchr(r->name, '=');
     int64_t counted = suffix != NULL ? strtoll(suffix + 1, NULL, 10) : 0;
@@ -492,7 +496,7 @@ static int64_t advance_deleted_stream_grace_period(const struct reaping *r, int6
     if (counted >= grace)
         return -1;
     return elapsed > 0
-               ? begin_grace_period(
+               ? save_grace_period_progress(
                      r, r->time, counted + (int64_t)min_u64((uint64_t)elapsed, (uint64_t)(grace - counted)))
                : grace_period_update_interval(grace);
 }
@@ -508,7 +512,7 @@ static int64_t run_note(struct tier_service *s, const char *dir, const char *nam
     int64_t wait = awaits_objections(&r) ? CLAIM_OBJECTION_NS : r.stage == '+' ? grace : 0;
     int64_t pause = is_unmarked(&r) ? 0 : wrap_add(wrap_sub(r.time, r.wall), wait);
     if (r.stage == '+' && !is_unmarked(&r) && !awaits_objections(&r)) {
-        int64_t uncounted = advance_deleted_stream_grace_period(&r, grace, elapsed);
+        int64_t uncounted = advance_grace_period(&r, grace, elapsed);
         if (uncounted >= 0)
             return uncounted;
     }
@@ -529,7 +533,8 @@ int64_t reaper_run(struct tier_service *s)
     char dir[DISK_PATH_MAX];
     SCOPED_FILES l = {};
     int64_t soonest = TIER_NEVER, now = env_mono_ns(s->env);
-    /* Time in which no deleted stream was in its grace period does not count. */
+    /* `elapsed` is added to the grace period of each deleted stream. It is capped, so that a long time
+     * without any deleted stream does not shorten the next one's period. */
     int64_t interval = grace_period_update_interval(atomic_load(&s->grace)),
             elapsed = s->counted_at != 0 ? now - s->counted_at : 0;
     elapsed =

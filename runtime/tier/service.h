@@ -17,8 +17,9 @@
 struct tier;
 struct tier_service;
 
-/* Copies the path, and borrows the rest. `disk_used` counts the bytes of the server's file streams. The
- * service takes off what only the bucket holds, and adds its cache. `disk_limit` is max_file_store. */
+/* Copies `store_dir`, and borrows the other pointers. `disk_used` counts the bytes of the server's file
+ * streams. The service subtracts evicted messages from it, and adds its cache. `disk_limit` is
+ * max_file_store. */
 struct tier_service *tier_service_new(struct env *, struct log *, const char *store_dir, struct store_keys,
                                       _Atomic int64_t *disk_used, _Atomic int64_t *disk_limit);
 
@@ -30,8 +31,8 @@ struct tier_service_settings {
     int64_t grace; /* how long an object stays after it has become garbage, in ns */
     bool read_only;
 };
-/* [control thread] Takes over a bucket, or NULL, in place of the previous one. The next tick checks it and
- * logs the result. */
+/* [control thread] Replaces the bucket, and takes ownership of the new one, which may be NULL. The next tick
+ * checks the new bucket and logs the result. */
 void tier_service_configure(struct tier_service *, struct bucket *, const struct tier_service_settings *);
 /* Starts the background work that is due. Call it about once a second, on any loops. */
 void tier_service_tick(struct tier_service *, struct env_loop *);
@@ -39,7 +40,7 @@ void tier_service_tick(struct tier_service *, struct env_loop *);
 bool tier_service_is_unusable(struct tier_service *);
 /* Returns the part of `disk_used` that is cache, which yields to writes. */
 int64_t tier_service_cached(struct tier_service *);
-/* Changes the number of flushes (tier_flush) that a stop waits for, and returns it. */
+/* Changes the number of flushes (tier_upload_now) that a stop waits for, and returns it. */
 int tier_service_count_flush(struct tier_service *, int change);
 /* Returns whether a follower still waits for the flush of a leader that may be stopping too. */
 bool tier_service_has_waiting_followers(struct tier_service *);

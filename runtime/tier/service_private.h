@@ -50,7 +50,8 @@ struct tier_service {
      * uploads. */
     atomic_int escorts;
     atomic_int tiers; /* The number of open tiers. */
-    /* [upkeep] The monotonic time up to which the grace periods of deleted streams are counted, or 0. */
+    /* [upkeep] The monotonic time at which elapsed time was last counted toward the grace periods of deleted
+     * streams, or 0. */
     int64_t counted_at;
     /* The identity of this server's store directory (place.h). Its hashes are constant after the start. */
     struct tier_place place;

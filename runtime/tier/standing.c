@@ -18,7 +18,7 @@ struct audit {
     bool is_marked; /* A clone has marked the stream as deleted. */
     bool is_disputed;
     bool is_brief;
-    bool vets, is_outdated; /* `vets`: look for a later checkpoint. `is_outdated`: one exists. */
+    bool vets, is_outdated; /* Whether to look for a newer checkpoint in the bucket, and the result. */
     /* For the skip command: the segment that may be lost, the position of its index, and whether this stream
      * may write to the bucket. */
     struct tier_object segment;
@@ -137,7 +137,7 @@ static bool run_audit(struct tier_job *job)
     struct bucket_error e;
     if (a->vets && a->verdict > CLAIM_HOLDS &&
         !claim_find_later_checkpoint(s, &a->claim, a->verdict, &a->is_outdated, &e))
-        a->is_outdated = true; /* The bucket is unreadable, so assume the worst for now. */
+        a->is_outdated = true; /* The bucket is unreadable, so assume for now that the store is outdated. */
     return a->verdict == CLAIM_HOLDS && claim_find_dispute(s, &a->claim, &a->is_disputed, &job->error) &&
            (a->claim.tip.version == 0 ||
             claim_find_marker(s, &a->claim, CLAIM_DELETED, &a->is_marked, &job->error));
@@ -362,7 +362,7 @@ void tier_time_out_first_bucket_check(struct tier *t)
         end_wait_for_first_bucket_check(t);
 }
 
-enum store_rc tier_check_publish_admission(const struct tier *t)
+enum store_rc tier_check_may_publish(const struct tier *t)
 {
     if (t->is_vetted || !t->settings.on || !has_claim(t) || !tier_is_writer(t))
         return STORE_OK;
@@ -376,7 +376,7 @@ bool tier_standing_step(struct tier *t)
     const struct manifest *m = &t->manifest;
     struct tier_leading *l = &t->leading;
     bool is_free = !t->auditing && tier_is_time(t, t->troubles[TIER_CLAIMING].backoff.retry_at);
-    t->is_vetted |= m->version == 0; /* A manifest without a version is new, so no later history can exist. */
+    t->is_vetted |= m->version == 0; /* The bucket has no checkpoint yet for a new manifest (version 0). */
     if (!has_claim(t))
         return tier_is_writer(t);
     if (t->settings.seize == m->recoveries + 1) {

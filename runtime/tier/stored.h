@@ -36,8 +36,8 @@ enum store_rc tier_file_find(struct disk *, const char *dir, const char *name);
  * one. tier.db is written before tier.place (place.h), so tier.place alone gives STORE_CORRUPT. */
 enum store_rc tier_file_read(struct disk *, const struct store_keys *, const char *dir, struct manifest *,
                              bool *outdated);
-/* Creates TIER_WITNESS without an fsync, unless it exists, and removes TIER_CONSENT. tier.db must be durable.
- */
+/* Creates the file that marks the stream as tiered, without an fsync, unless it exists. Removes an operator's
+ * consent to a lost manifest (TIER_CONSENT). tier.db must be durable. */
 enum store_rc tier_witness_create(struct disk *, const char *dir);
 
 struct checkpoint {

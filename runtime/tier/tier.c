@@ -301,8 +301,8 @@ static bool has_unencrypted_segment(const struct manifest *m)
     return i < m->count;
 }
 
-/* Returns STORE_CORRUPT if the manifest is gone although the file TIER_WITNESS or meta.inf says that it
- * existed. A replica goes on, because Raft restores its manifest. Creates TIER_WITNESS if one was loaded. */
+/* Returns STORE_CORRUPT if tier.db is missing although the file TIER_WITNESS or meta.inf shows that it
+ * existed. Replicas are exempt, because Raft restores it. Creates TIER_WITNESS if a manifest was loaded. */
 static enum store_rc check_manifest_is_not_lost(const struct tier *t)
 {
     struct disk *disk = t->service->env->disk;
@@ -445,7 +445,7 @@ static void check_follower_stop_wait(struct tier *t)
         end_flush(t);
 }
 
-void tier_flush(struct tier *t)
+void tier_upload_now(struct tier *t)
 {
     if (t == NULL || t->flushes || t->escort.runs || (!t->view.leads && !t->view.replicated) ||
         !t->settings.on || tier_is_recovering(t))
@@ -550,7 +550,7 @@ void tier_hold_reads(struct tier *t, bool hold)
     t->held = hold;
     if (!released)
         return;
-    tier_find_messages_disk_lacks(t);
+    tier_find_local_gaps(t);
     t->options.hooks.ready(t->options.hooks.ctx);
 }
 
@@ -583,7 +583,7 @@ static bool is_subject_count_extrapolated(const struct manifest *m)
 
 bool tier_is_recounting_messages(struct tier *t)
 {
-    enum { STALE_AWAITED = 16 }; /* Loading more indexes would exceed a request's timeout. */
+    enum { STALE_AWAITED = 16 }; /* A recount of more segments would outlast a request's timeout. */
     return t->manifest.stale_count <= STALE_AWAITED && has_segment_awaiting_recount(t) &&
            !t->saving.rolled_back && t->troubles[TIER_READING].backoff.failures == 0 &&
            !tier_store_is_unavailable(tier_store(t));
@@ -645,7 +645,7 @@ void tier_status(struct tier *t, struct tier_status *out)
             out->error = t->troubles[i].error.text;
     }
     if (tier_find_awaited_lost_segment(t) != NULL)
-        out->error = tier_describe_lost_segment_wait(t, tier_find_awaited_lost_segment(t));
+        out->error = tier_format_lost_object_error(t, tier_find_awaited_lost_segment(t));
     if (t->leading.is_outdated && t->leading.seizing_since == 0)
         out->error = TIER_OUTDATED_TEXT;
     if (t->leading.seizing_since != 0 && t->inspecting && t->troubles[TIER_INSPECTING].backoff.failures == 0)

@@ -109,10 +109,10 @@ int64_t tier_turn(struct tier *, const struct tier_view *);
 void tier_step_down(struct tier *);
 /* Makes a leader upload its present messages and a checkpoint at once, unless that fails. A follower gives
  * its leader time for that. The tier may be NULL. */
-void tier_flush(struct tier *);
+void tier_upload_now(struct tier *);
 /* Requests a turn if the server's disk is nearly full and this stream could free some of it. Other streams
  * fill the disk without causing a turn, so call it about once a second. The tier may be NULL. */
-void tier_watch_disk(struct tier *);
+void tier_wake_if_disk_full(struct tier *);
 /* Returns whether the local store enforces the limits. */
 bool tier_limits_are_local(const struct tier *);
 /* Returns whether the stream still waits for the checkpoint of its origin. Reads wait meanwhile. */
@@ -134,9 +134,9 @@ enum store_rc tier_prepare_remove(struct tier *, uint64_t seq);
     "recover --replace` or `midge tier take-over`"
 /* Returns STORE_OK if the leader may accept a message. Returns STORE_AGAIN for a few seconds while it checks
  * whether its store was restored from an outdated disk snapshot, and STORE_OLD_UPDATE if it was. */
-enum store_rc tier_check_publish_admission(const struct tier *);
-/* Returns whether the store's counts are too high until indexes have been loaded, which will happen soon.
- * hooks.ready is called then, or when a download fails. */
+enum store_rc tier_check_may_publish(const struct tier *);
+/* Returns whether the message counts still include removed messages, and will soon be corrected from the
+ * segments' indexes. hooks.ready is called when that is done, or when a download fails. */
 bool tier_is_recounting_messages(struct tier *);
 /* Returns true if the read that has just returned STORE_AGAIN waits for an object that has been unreadable
  * for seconds. A request should then fail, while a consumer keeps waiting. */

@@ -107,10 +107,11 @@ struct tier_leading {
     uint64_t noted_last;
     struct frozen *frozen; /* The frozen clone of the manifest (frozen.h), or NULL. */
     bool knows_purges;     /* tier.purged_after also covers the purges from before this server started. */
-    /* Like tier.purged_after, but without the requests that only purge the oldest messages. */
+    /* The stream's last sequence at the latest purge that did more than remove the oldest messages. Messages
+     * up to it may be new versions of the purged data (see tier.purged_after). */
     uint64_t replaced_after;
     bool expects_purge;    /* A client has just requested a purge of the oldest messages. */
-    int64_t compare_at;    /* When a replica next checks whether its disk is still incomplete. */
+    int64_t compare_at;    /* When a replica next checks whether its disk lacks uploaded messages. */
     uint64_t review_from;  /* the sequence after the last rewrite that could not read its segments */
     bool rewrote;          /* the last segment that was uploaded replaced others */
     bool no_erase;         /* nothing was erased since the last wave of uploads began */
@@ -123,7 +124,7 @@ struct tier_leading {
     /* The size of the last segment if it reached the limit on messages or subjects, and otherwise 0. */
     uint64_t full_size;
     bool checkpoint_is_stuck; /* The put of the last checkpoint failed because the bucket is full. */
-    /* A client has lowered a limit, and no checkpoint has been stored since the limit took effect. */
+    /* A client has lowered a stream limit, and no checkpoint has been stored since it took effect. */
     bool has_lower_limit;
     /* The message count, the value of tier.requests and the last sequence at the previous checkpoint. They
      * decide which checkpoints stay for the grace period. */
@@ -156,8 +157,8 @@ struct tier_leading {
 
 struct tier_members {
     struct byte_buf ids;
-    /* `checking`: a job is reading the replicas' markers. `share_bucket`: all replicas use the same bucket.
-     */
+    /* `checking`: a pool job is looking for the object that each replica writes to its bucket (members.h).
+     * `share_bucket`: it has found them all, so all replicas use this bucket. */
     bool checking, share_bucket;
 };
 
@@ -196,15 +197,15 @@ struct tier {
      * It is 0 until this process has linked a checkpoint. */
     int64_t unopposed_at;
     bool is_vetted; /* This process has verified that the bucket has no later checkpoint than the store. */
-    /* The grace period clock (garbage.c) showed `clock` at the monotonic time `clock_at`. */
+    /* The clock for garbage grace periods, which runs only while the stream is open, and when it was read. */
     int64_t clock, clock_at;
     uint64_t loaded_version; /* The version of the manifest in tier.db when the tier was opened. */
     uint64_t uncompared;     /* the disk may lack messages of the segments up to this sequence */
     /* The last sequence of the newest segment of which the disk lacks messages, or 0. */
     uint64_t incomplete;
-    uint64_t lost_bytes; /* The amount of local damage that was already compared with the segments. */
-    struct store_range covered_loss; /* The local store's loss, if the segments have those messages. */
-    /* True while this leader uploads its messages through `flush_through` for tier_flush. */
+    uint64_t lost_bytes; /* The sum of the store's loss counters, which changes with each new loss. */
+    struct store_range covered_loss; /* Sequences that the local store has lost but the bucket has. */
+    /* True while this leader uploads its messages through `flush_through` for tier_upload_now. */
     bool flushes;
     uint64_t flush_through;
     struct tier_escort escort;
@@ -235,7 +236,7 @@ struct tier {
     struct tier_leading leading;
     struct tier_members members;
     struct tier_trouble troubles[TIER_ACTIVITIES];
-    struct bucket_error wait_text; /* see tier_describe_lost_segment_wait */
+    struct bucket_error wait_text; /* The buffer for the error about a lost object. */
     uint64_t cache_hits, cache_misses, errors;
     char texts[];
 };
@@ -342,7 +343,8 @@ void tier_unload_all(struct tier *);
 void tier_fetch_turn(struct tier *);
 
 /* Returns the entry after the last one whose bytes follow those that tier_want_message has just returned. */
-const struct index_entry *tier_end_of_loaded_entries(const struct tier_segment *, const struct index_entry *);
+const struct index_entry *tier_find_end_of_loaded_chunk(const struct tier_segment *,
+                                                        const struct index_entry *);
 /* Gets the pages of a segment's summary that can match. *whole says whether they are all. The caller releases
  * them after it has read them. */
 enum store_rc tier_want_pages(struct tier *, struct tier_segment *, struct store_filter,
@@ -420,29 +422,29 @@ size_t tier_inspect(struct tier *, size_t from, size_t to, int64_t since);
 /* Returns whether the segment's object is lost, and the disk may lack some of its messages. The stream then
  * waits until the object is back, or the operator skips it. */
 bool tier_must_wait_for_lost_object(struct tier *, const struct tier_segment *);
-/* Returns whether the segment's object is lost, and the disk's messages may replace it. */
+/* Returns whether the segment's object is lost, and can be uploaded again from the local messages. */
 bool tier_can_repair(struct tier *, const struct tier_segment *);
 
 /* ---- incomplete.c ---- */
 
 /* Looks for messages that the disk lacks, in a manifest that was just read or installed. */
 enum store_rc tier_compare_disk(struct tier *);
-void tier_find_messages_disk_lacks(struct tier *);
+void tier_find_local_gaps(struct tier *);
 /* Completes tier_compare_disk for the segments that were stale at the time, once their counts are exact. */
 void tier_compare_turn(struct tier *);
 /* Returns the position after the newest incomplete segment. */
 size_t tier_end_of_incomplete(const struct tier *);
-void tier_compare_new_damage_to_segments(struct tier *);
-bool tier_disk_may_lack_segment_messages(struct tier *, const struct tier_segment *);
-/* Returns whether a count or a search from this sequence on has to wait for an eviction. */
+void tier_check_new_local_damage(struct tier *);
+bool tier_may_disk_lack_segment_msgs(struct tier *, const struct tier_segment *);
+/* Returns whether a read at `from` must wait until segments with gaps on disk are read from the bucket. */
 bool tier_awaits_eviction(struct tier *, uint64_t from);
 /* Returns whether a local read has skipped a message of this range that only the bucket may have. Sets
  * tier.stalled. */
-bool tier_has_local_read_missed_message(struct tier *, struct store_range);
+bool tier_local_read_may_have_gap(struct tier *, struct store_range);
 /* Returns a segment for which tier_must_wait_for_lost_object holds, or NULL. */
 const struct tier_segment *tier_find_awaited_lost_segment(struct tier *);
 /* Returns the text that explains why the stream waits for this segment. It is valid until the next call. */
-const char *tier_describe_lost_segment_wait(struct tier *, const struct tier_segment *);
+const char *tier_format_lost_object_error(struct tier *, const struct tier_segment *);
 
 /* Returns whether reads wait for an eviction (see tier_awaits_eviction) that keeps failing. */
 bool tier_eviction_fails(struct tier *);
@@ -455,8 +457,9 @@ void tier_members_turn(struct tier *);
 
 /* ---- read.c ---- */
 
-/* Every read starts with this call, and returns STORE_AGAIN after false. `from` is the lowest sequence that
- * the read depends on, or UINT64_MAX if the read ends with tier_has_local_read_missed_message. */
+/* Returns false if a read must wait, as during a recovery, and so return STORE_AGAIN. Call it before each
+ * read. `from` is the lowest sequence that the read depends on, or UINT64_MAX if the caller checks that later
+ * with tier_local_read_may_have_gap. */
 bool tier_may_read(struct tier *, uint64_t from);
 /* Returns STORE_ALL for any filter that matches everything. */
 struct store_filter tier_plain_filter(struct store_filter);
@@ -554,13 +557,13 @@ static inline bool tier_reclaims(const struct tier *t, const struct tier_garbage
 }
 void tier_collect_garbage(struct tier *);
 /* Returns the time on the clock for grace periods, which advances only while the stream is open. */
-static inline int64_t tier_grace_period_clock(const struct tier *t)
+static inline int64_t tier_read_grace_period_clock(const struct tier *t)
 {
     return wrap_add(t->clock, t->view.now - t->clock_at);
 }
 void tier_resume_grace_period_clock(struct tier *);
-/* Returns whether a checkpoint must record the grace period clock, or a restart would set it back too far. */
-bool tier_grace_clock_needs_checkpoint(struct tier *);
+/* Returns whether a checkpoint must save the grace period clock, so that a restart loses little of it. */
+bool tier_must_save_grace_period_clock(struct tier *);
 
 /* Advances a recovery: loads the checkpoint of the stream's origin, and proposes its manifest. */
 void tier_adopt_step(struct tier *);

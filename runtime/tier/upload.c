@@ -3,7 +3,7 @@
  *     gathering -> encoding -> announcing -> putting -> recording
  *
  * The object is written only after TIER_BEGIN has named it durably, so no crash leaves an object that no
- * record knows. A put that fails is repeated with the same key and bytes, unless it holds up other work.
+ * record knows. A failed put is retried with the same key and bytes, unless that would block other work.
  *
  * Many waiting messages go in a *wave* of segments, which one TIER_BEGIN names. They are gathered and
  * recorded in order, and put in parallel. */
@@ -15,7 +15,7 @@
 #define REWRITE_RETRY_NS \
     (30 * NS_PER_SECOND) /* The pause after a rewrite that could not read its segments. */
 #define UPLOAD_RETRY_NS (100 * TIER_MS)
-/* This limit keeps a checkpoint from waiting long for a wave on a slow network. */
+/* A wave starts no further upload after this time, so that a slow network does not delay checkpoints. */
 #define WAVE_DURATION_MAX (30 * NS_PER_SECOND)
 
 enum {
@@ -35,7 +35,7 @@ struct upload {
     struct tier_job job;
     /* The next upload of the same wave, or NULL. */
     struct upload *after;
-    unsigned more; /* The number of segments that may follow this upload in its wave. */
+    unsigned more; /* The most segments that this wave will upload after this one. */
     enum upload_stage stage;
     enum tier_record_kind kind; /* TIER_ADD, TIER_REPLACE or TIER_CHECKPOINT */
     atomic_bool abandoned;
@@ -74,7 +74,7 @@ static void upload_free(struct tier *t, struct upload *u)
 }
 
 /* Abandons the upload `u`, which may be NULL, and all later uploads of its wave. */
-static void abandon_from(struct tier *t, struct upload *u)
+static void abandon_uploads_from(struct tier *t, struct upload *u)
 {
     struct upload **link = &t->leading.upload, *before = NULL;
     for (; *link != u; link = &before->after)
@@ -97,7 +97,7 @@ static void abandon_from(struct tier *t, struct upload *u)
 
 void upload_abandon(struct tier *t)
 {
-    abandon_from(t, t->leading.upload);
+    abandon_uploads_from(t, t->leading.upload);
 }
 
 /* ---- jobs ---- */
@@ -194,7 +194,7 @@ static void job_done(struct tier_job *job)
     if (!job->ok && (!was_put || should_abandon_failed_put(t, u))) {
         t->leading.checkpointed = 0;
         t->leading.rewrite_at = t->view.now + REWRITE_RETRY_NS / 4;
-        abandon_from(t, u);
+        abandon_uploads_from(t, u);
     }
 }
 
@@ -389,7 +389,7 @@ void upload_start_checkpoint(struct tier *t, bool always)
         u->checkpoint.failed |= config.failed;
         buf_uv(&u->fields, frozen != NULL ? frozen->of : m->version);
         buf_u32(&u->fields, digest);
-        buf_sv(&u->fields, tier_grace_period_clock(t) | 1);
+        buf_sv(&u->fields, tier_read_grace_period_clock(t) | 1);
         buf_u8(&u->fields, should_keep_previous_checkpoint(t, m));
         start_job(t, u, ENCODING);
     }
@@ -471,7 +471,7 @@ static void gather(struct tier *t, struct upload *u)
         t->leading.review_from = u->range.last + 1;
     }
     t->leading.waiting_seq = 0;
-    abandon_from(t, u);
+    abandon_uploads_from(t, u);
 }
 
 /* ---- steps ---- */
@@ -500,8 +500,8 @@ static void put_when_announced(struct tier *t, struct upload *u)
     start_job(t, u, PUTTING);
 }
 
-/* Proposes the oldest upload's next record. A wave's BEGIN goes early, because a wave is rarely empty. */
-static void propose_next(struct tier *t, const struct upload *u)
+/* Proposes the oldest upload's next record. A wave's TIER_BEGIN may precede its first segment's encoding. */
+static void propose_next_upload_record(struct tier *t, const struct upload *u)
 {
     const struct manifest *m = &t->manifest;
     if (!is_pending(t, u) && (u->stage == ANNOUNCING || u->more > 0) && tier_may_propose(t)) {
@@ -514,7 +514,7 @@ static void propose_next(struct tier *t, const struct upload *u)
     }
 }
 
-/* Starts the wave's next upload, if the server's upload budget still has room for another stream. */
+/* Starts the wave's next upload, unless that would leave no upload budget for another stream's segment. */
 static void start_next_upload_of_wave(struct tier *t)
 {
     struct ledger *room = &t->service->uploads;
@@ -539,7 +539,7 @@ static void start_next_upload_of_wave(struct tier *t)
 
 void upload_step(struct tier *t)
 {
-    propose_next(t, t->leading.upload);
+    propose_next_upload_record(t, t->leading.upload);
     for (struct upload *u = t->leading.upload; u != NULL; u = u->after) {
         if (u->stage == GATHERING) {
             assert(u->after == NULL);
@@ -553,9 +553,10 @@ void upload_step(struct tier *t)
         start_next_upload_of_wave(t);
 }
 
-/* Returns whether the manifest no longer expects the upload `u` or a later one of its wave. That happens when
- * the upload was recorded, or when a record from before the tier was turned off or on was applied. */
-static bool is_overtaken(const struct tier *t, const struct upload *u)
+/* Returns whether the manifest no longer expects `u` or a later upload of its wave. Either the manifest lists
+ * the upload already, or another Raft entry has changed the manifest first. That happens if the entry was
+ * proposed before the tier was switched off or on, but applied afterwards. */
+static bool is_upload_obsolete(const struct tier *t, const struct upload *u)
 {
     bool overtaken = u->kind == TIER_ADD && u->range.first != t->manifest.uploaded + 1;
     for (; u != NULL; u = u->after)
@@ -581,7 +582,7 @@ static void add_to_frozen(struct tier *t, struct upload *u)
 void upload_check_recorded(struct tier *t)
 {
     struct upload *u = t->leading.upload;
-    if (u == NULL || !is_overtaken(t, u))
+    if (u == NULL || !is_upload_obsolete(t, u))
         return;
     struct tier_segment *s =
         u->stage == RECORDING ? manifest_find(&t->manifest, u->builder.range.first) : NULL;

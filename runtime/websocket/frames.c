@@ -101,10 +101,9 @@ static uint8_t *flatten(const struct chunk *list, size_t len)
     return all;
 }
 
-/* Returns the deflate blocks of `plain` without the 00 00 FF FF at their end, or an empty slice if zlib
- * fails. They are valid until the next call. Messages share no context, so equal bytes are compressed once
- * for all connections that the loop flushes in a row. `position` counts the earlier messages of this output.
- */
+/* Returns `plain` deflated, without the final 00 00 FF FF, or an empty slice if zlib fails. The result is
+ * valid until the next call. `position` is the message's index in the output being flushed. Results are
+ * cached by position, so that a message for many connections is compressed once. */
 static slice deflated(struct websocket_loop *l, slice plain, size_t position)
 {
     z_stream *z = &l->deflate;

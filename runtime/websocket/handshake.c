@@ -256,16 +256,15 @@ static const char *check_origin(const struct seen *h, bool tls, const struct web
     return s->origin_count == 0 ? NULL : "not in the allowed list";
 }
 
-/* A browser sends its cookies and client certificate on behalf of any web page, and lets any page reach this
- * machine. This function keeps another site's page from logging in by cookie, certificate or local address.
- */
-static void restrict_login_of_cross_site_page(const struct seen *h, bool tls,
-                                              const struct websocket_settings *s,
-                                              struct websocket_request *out)
+/* A browser sends its cookies and client certificate on behalf of any web page, and lets any page connect to
+ * loopback. This function keeps a page of another web origin from logging in by cookie, by certificate or
+ * because it connects from a local address. */
+static void restrict_cross_site_login(const struct seen *h, bool tls, const struct websocket_settings *s,
+                                      struct websocket_request *out)
 {
     const slice text = h->origin.len > 0 ? h->origin : h->ws_origin;
     struct websocket_origin from, own;
-    /* With allowed_origins, check_origin has already refused all others but the listener's own. */
+    /* If allowed_origins is set, check_origin has already refused every untrusted origin. */
     if (s->origin_count > 0 || websocket_origin_is_local(text))
         return;
     const bool is_read = websocket_origin_read(text, &from) == NULL;
@@ -278,8 +277,8 @@ static void restrict_login_of_cross_site_page(const struct seen *h, bool tls,
         out->has_foreign_cookies |= out->cookies[i].len > 0;
         out->cookies[i] = SLICE_EMPTY;
     }
-    /* Without TLS the Host header proves nothing, because a site can point its name at loopback. A page
-     * cannot add X-Forwarded-For, so that header shows a proxy which publishes the port on purpose. */
+    /* A page of any site can reach loopback, and without TLS even with a matching Host (DNS rebinding). Pages
+     * cannot set X-Forwarded-For, so a request with it comes from a proxy, and is exempt. */
     if ((s->verifies && !same_host) || (s->on_loopback && !h->has_forwarded && !(same_host && tls)))
         out->needs_secret = "it comes from a page of another site; list that in websocket.allowed_origins";
 }
@@ -403,7 +402,7 @@ void websocket_validate(slice head, bool tls, const struct websocket_settings *s
     *out = (struct websocket_request){.status = 0};
     if (!read_head(head, s, &h))
         return;
-    /* A listener that takes POSTs has no keep-alive: a proxy would reuse a connection that then times out. */
+    /* No keep-alive if POSTs are accepted: a proxy could send one just as the idle connection closes. */
     out->keep_alive = h.keep_alive && !h.has_body && !s->takes_posts;
     if (asks_for_file(&h, s)) {
         out->file = websocket_site_find(s->site, without_query(h.target));
@@ -439,7 +438,7 @@ void websocket_validate(slice head, bool tls, const struct websocket_settings *s
         .max_payload = s->max_payload,
     };
     memcpy(out->cookies, h.cookies, sizeof out->cookies);
-    restrict_login_of_cross_site_page(&h, tls, s, out);
+    restrict_cross_site_login(&h, tls, s, out);
 }
 
 /* ---- the response ---- */

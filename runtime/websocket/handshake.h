@@ -15,7 +15,7 @@ enum websocket_path {
     WEBSOCKET_CLIENT,
     WEBSOCKET_LEAF, /* the path ends in /leafnode */
     WEBSOCKET_MQTT, /* the path ends in /mqtt, or the request offers an MQTT sub-protocol */
-    WEBSOCKET_POST, /* The request is no upgrade, but publishes its body. */
+    WEBSOCKET_POST, /* An HTTP POST whose body is published as a message. */
 };
 
 enum websocket_cookie {
@@ -48,19 +48,19 @@ struct websocket_settings {
      * a page of another site then cannot connect, even if its name resolves to a loopback address. */
     bool local_only;
     bool takes_posts, refuses_upgrades;
-    const slice *passed_headers; /* the headers of a POST that its message keeps */
+    const slice *passed_headers; /* the HTTP headers that are copied into a POST's message */
     size_t passed_header_count;
-    const slice *id_headers; /* the headers of a POST that identify its event */
+    const slice *id_headers; /* the HTTP headers that give a POST's message ID */
     size_t id_header_count;
-    bool verifies;    /* The listener demands a certificate, which a browser shows for any page. */
-    bool on_loopback; /* Only this machine can reach the listener, and so can any page in its browser. */
+    bool verifies;    /* Client certificates are required. A browser sends them for any site's page. */
+    bool on_loopback; /* The listener or the peer is on loopback, which any local browser page can reach. */
 };
 
 #define WEBSOCKET_REASON_MAX 512
 
 /* The result of validating a request. Its slices point into the head. */
 struct websocket_request {
-    int status; /* 101: an upgrade or a POST; 200: serve `file`; 0: not HTTP; otherwise an error */
+    int status; /* 101: accept (an upgrade or POST); 200: serve `file`; 0: not HTTP; otherwise an error */
     /* The reason of an error, for the log. An error with an empty reason is not logged. */
     char reason[WEBSOCKET_REASON_MAX];
     bool keep_alive; /* another request may follow an error or a file */
@@ -75,9 +75,9 @@ struct websocket_request {
     struct websocket_params params;
     slice forwarded; /* X-Forwarded-For if it is an IP address, otherwise empty */
     slice cookies[WEBSOCKET_COOKIES];
-    /* The request has cookies that would log in, but they are left out because its page is another site's. */
+    /* The request's login cookies were ignored, because it comes from another site's page. */
     bool has_foreign_cookies;
-    /* If this is not NULL, the peer must prove a password, token or key. The static text says why. */
+    /* If not NULL, the peer must log in with a password, token or key. The static text is the reason. */
     const char *needs_secret;
 };
 
@@ -115,8 +115,8 @@ const char *websocket_origin_read(slice text, struct websocket_origin *out);
 const char *websocket_origin_of_host(slice host, bool tls, struct websocket_origin *out);
 /* `host` has no brackets or port. "localhost" and the names below it count as loopback too. */
 bool websocket_is_loopback(slice host);
-/* Returns whether the value of an Origin header names no page of another machine: it is empty, has a loopback
- * host, or has the scheme of an application or extension. */
+/* Returns whether an Origin header's value is empty, names a loopback host, or has the scheme of an
+ * application or browser extension. */
 bool websocket_origin_is_local(slice text);
 bool websocket_same_origin(const struct websocket_origin *a, const struct websocket_origin *b);
 

@@ -68,7 +68,7 @@ const char *websocket_inflate(struct websocket *w, struct websocket_target *to)
     to->at = z->next_out;
     if (rc != Z_OK && rc != Z_STREAM_END && rc != Z_BUF_ERROR)
         return rc == Z_MEM_ERROR ? NO_MEMORY : "flate: corrupt input";
-    /* Further blocks may follow a final one, and refer to it (RFC 7692, 7.2.1). */
+    /* More deflate blocks may follow one with BFINAL, and refer back to it (RFC 7692, 7.2.1). */
     if (rc == Z_STREAM_END && z->avail_in > (w->packed_ends ? sizeof last_block : 0))
         return inflateResetKeep(z) == Z_OK ? NULL : "flate: corrupt input";
     if (rc != Z_STREAM_END && z->avail_out == 0)

@@ -276,7 +276,8 @@ static ssize_t read_buffered_payload(struct websocket *w, void *buf, size_t len)
  * followed by the new bytes. Returns the result of the read. */
 static ssize_t read_more(struct websocket *w, struct net_conn *c, size_t wanted, slice *in)
 {
-    /* The most input that is buffered here, where the memory budget does not see it. */
+    /* The bytes to read if `wanted` is smaller. The number is low because input beyond `wanted` stays in this
+     * layer's buffers, which the memory budget does not count. */
     enum { SHORT_READ = 2048 };
     uint8_t *raw = w->shared->raw;
     size_t held = w->raw.len;
@@ -290,7 +291,7 @@ static ssize_t read_more(struct websocket *w, struct net_conn *c, size_t wanted,
 
 static ssize_t layer_read(struct net_layer *layer, struct net_conn *c, void *buf, size_t len)
 {
-    enum { INFLATER_BYTES = 40 << 10 }; /* An unfinished compressed message keeps an inflater. */
+    enum { INFLATER_BYTES = 40 << 10 }; /* The zlib state of an unfinished compressed message. */
     struct websocket *w = of(layer);
     if (w->pong_bytes > 0)
         note_sent_pongs(w, c);

@@ -12,7 +12,7 @@ enum {
     WEBSOCKET_COMPRESS_MIN = 64,    /* output up to this size is sent uncompressed */
     WEBSOCKET_COMPRESS_MAX = 32768, /* plain bytes in one compressed message that this side sends */
     WEBSOCKET_PONGS_MAX = 65536,    /* bytes of pongs that may wait for a peer that does not read */
-    WEBSOCKET_SHARED = 16,          /* compressed messages that a loop keeps for its other connections */
+    WEBSOCKET_SHARED = 16,          /* how many compressed messages a loop caches for reuse */
     /* Room for the deflate blocks of WEBSOCKET_COMPRESS_MAX bytes that do not compress. */
     WEBSOCKET_PACKED_MAX = WEBSOCKET_COMPRESS_MAX + WEBSOCKET_COMPRESS_MAX / 4,
 };
@@ -27,8 +27,8 @@ struct websocket_loop {
     z_stream deflate;
     z_stream *spare_inflater;   /* lent to a connection for the length of one message; NULL: none is free */
     uint8_t raw[NET_READ_SIZE]; /* a read, before it is unmasked */
-    /* The messages into which the last output was split, by their position in it. The subscribers of one
-     * burst share them. A length of 0 marks an unused entry, and only the used ones take resident memory. */
+    /* A cache of the last flush's WebSocket messages, indexed by their position in that output, for other
+     * connections that get the same bytes. An unused entry has length 0, and takes no resident memory. */
     size_t plain_len[WEBSOCKET_SHARED], packed_len[WEBSOCKET_SHARED];
     struct websocket_deflated deflated[WEBSOCKET_SHARED];
 };

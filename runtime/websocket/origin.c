@@ -57,7 +57,7 @@ bool websocket_origin_is_local(slice text)
     struct websocket_origin from;
     if (text.len == 0)
         return true;
-    if (websocket_origin_read(text, &from) != NULL) /* Any page can make its origin "null". */
+    if (websocket_origin_read(text, &from) != NULL) /* Includes "null", which any page can send. */
         return false;
     return websocket_is_loopback(from.host) ||
            (from.scheme.len > 0 && !equals_ignoring_case(from.scheme, SLICE_LIT("http")) &&

@@ -121,14 +121,14 @@ static void send_file(struct websocket_upgrade *d, const struct websocket_reques
         end(d, LINGER_NS);
 }
 
-static void pass_request_to_open_callback(struct websocket_upgrade *d, const struct websocket_request *r)
+static void call_open_callback(struct websocket_upgrade *d, const struct websocket_request *r)
 {
     d->host->open(d->host->ctx, d, r);
     if (!d->conn.closing)
         end(d, 0);
 }
 
-/* Even a malformed POST counts, so that a connection's first request gets the same errors as later ones. */
+/* Also returns true for a malformed POST, so that the POST handler reports all errors in the same form. */
 static bool is_start_of_post_request(const struct websocket_upgrade *d, slice in)
 {
     const size_t blank = slice_starts(in, SLICE_LIT("\r\n")) ? 2 : slice_starts(in, SLICE_LIT("\n"));
@@ -141,9 +141,9 @@ void websocket_upgrade_format_peer_address(const struct websocket_upgrade *d, ch
     net_format_peer_address(d->conn.pipe, text);
 }
 
-/* A peer on loopback may be a page in a local browser, even if the listener is on all addresses. */
-static void validate(const struct websocket_upgrade *d, slice head, struct websocket_settings settings,
-                     struct websocket_request *r)
+/* Validates the request. A peer on loopback may be a local web page, so it gets the loopback checks. */
+static void validate_request(const struct websocket_upgrade *d, slice head,
+                             struct websocket_settings settings, struct websocket_request *r)
 {
     char peer[NET_ADDR_TEXT];
     websocket_upgrade_format_peer_address(d, peer);
@@ -172,7 +172,7 @@ static size_t on_bytes(struct net_conn *c, slice in)
         r = (struct websocket_request){.status = 400, .reason = "HTTP request is too long"};
         len = in.len;
     } else {
-        validate(d, slice_first(in, len), config->s, &r);
+        validate_request(d, slice_first(in, len), config->s, &r);
     }
     if (is_post && r.status != 101)
         r = (struct websocket_request){.status = 101, .path = WEBSOCKET_POST};
@@ -194,7 +194,7 @@ static size_t on_bytes(struct net_conn *c, slice in)
         end(d, 0);
         return in.len;
     }
-    pass_request_to_open_callback(d, &r);
+    call_open_callback(d, &r);
     return in.len;
 }
 
@@ -251,7 +251,7 @@ static void on_timeout(void *ctx)
         log_failure(d, true, "i/o timeout");
     const slice begun = slice_make(d->conn.spill, d->conn.spill_len);
     if (is_start_of_post_request(d, begun))
-        pass_request_to_open_callback(
+        call_open_callback(
             d, &(struct websocket_request){.path = WEBSOCKET_POST, .unread = begun, .is_late = true});
     else
         end(d, 0);
@@ -321,7 +321,7 @@ bool websocket_hand_socket_to_http_client(struct websocket_upgrade *d, const str
                                           struct net_conn *to, const struct net_conn_handler *handler,
                                           size_t max_pending)
 {
-    return net_conn_move_unread(to, &d->conn, handler, max_pending, r->unread);
+    return net_conn_move_with_unread_input(to, &d->conn, handler, max_pending, r->unread);
 }
 
 void websocket_take_back_socket(const struct websocket_upgrade_host *h, struct net_conn *from, slice unread)
@@ -331,7 +331,7 @@ void websocket_take_back_socket(const struct websocket_upgrade_host *h, struct n
     d->drains = unread.len == 0;
     if (from->gone || from->loop->stopping ||
         !(d->drains ? net_conn_move(&d->conn, from, &conn_handler, max_pending)
-                    : net_conn_move_unread(&d->conn, from, &conn_handler, max_pending, unread))) {
+                    : net_conn_move_with_unread_input(&d->conn, from, &conn_handler, max_pending, unread))) {
         free(d);
         return;
     }

@@ -19,7 +19,7 @@
 
 struct websocket_upgrade;
 
-/* The kind of other servers that may have the stream for a POST's subject. */
+/* How this server is connected to other servers that may have the stream for a POST's subject. */
 enum websocket_peers { WEBSOCKET_NO_PEERS, WEBSOCKET_CLUSTER_PEERS, WEBSOCKET_LEAF_PEERS };
 
 struct websocket_upgrade_config {
@@ -59,15 +59,15 @@ bool websocket_upgrade_complete(struct websocket_upgrade *d, const struct websoc
                                 struct net_conn *to, const struct net_conn_handler *handler,
                                 size_t max_pending);
 
-/* [from `open`] Like websocket_upgrade_complete for a POST. It sends nothing, and `to` reads the request. */
+/* [from `open`] Moves a POST's connection into `to`, which then reads the request. Sends no response. */
 bool websocket_hand_socket_to_http_client(struct websocket_upgrade *d, const struct websocket_request *r,
                                           struct net_conn *to, const struct net_conn_handler *handler,
                                           size_t max_pending);
 
-/* [the connection's loop] Both take the socket of a connection that websocket_hand_socket_to_http_client has
- * made, and close that connection. If they fail, it stays as it is. websocket_take_back_socket goes on with
- * the next request, which begins with `unread`. websocket_discard_input_then_close discards input for a short
- * time, because a close with unread input resets the connection, and the peer may then lose the response. */
+/* [the connection's loop] These take the socket back from an HTTP client's connection `from`, and close
+ * `from`, or leave it unchanged on failure. The first then serves the next request, which begins with
+ * `unread`. The second discards input for a short time before it closes the socket, because unread input
+ * would cause a TCP reset, and the peer might lose the response. */
 void websocket_take_back_socket(const struct websocket_upgrade_host *h, struct net_conn *from, slice unread);
 void websocket_discard_input_then_close(const struct websocket_upgrade_host *h, struct net_conn *from);
 

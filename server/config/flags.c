@@ -383,9 +383,9 @@ static void apply_mqtt(const struct flags *f, struct options *o)
         o->server_name = SLICE_LIT("midge");
 }
 
-/* --console and --http_publish open a WebSocket listener on loopback. It ignores the credentials of a
- * websocket block without a port, because they would admit clients that the client port refuses. */
-static void apply_loopback_listener(const struct flags *f, struct opt_websocket *w)
+/* --console and --http_publish open a WebSocket listener on loopback. The credentials of a `websocket` block
+ * without a port are dropped, because they would admit clients that the client port refuses. */
+static void add_listener_for_websocket_flags(const struct flags *f, struct opt_websocket *w)
 {
     const int64_t console = f->values[FLAG_CONSOLE].set ? f->values[FLAG_CONSOLE].number : 0;
     const int64_t publish = f->values[FLAG_HTTP_PUBLISH].set ? f->values[FLAG_HTTP_PUBLISH].number : 0;
@@ -417,7 +417,7 @@ void flags_override(const struct flags *f, struct options *o)
     if (f->values[FLAG_PROFILE].set && f->values[FLAG_PROFILE].number != 0)
         o->prof_port = opt_port(f->values[FLAG_PROFILE].number);
     apply_mqtt(f, o);
-    apply_loopback_listener(f, &o->websocket);
+    add_listener_for_websocket_flags(f, &o->websocket);
     apply_bool(f, FLAG_JETSTREAM, &o->jetstream.enabled);
     apply_text(f, FLAG_STORE_DIR, &o->jetstream.store_dir);
     apply_text(f, FLAG_NAME, &o->server_name);

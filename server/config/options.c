@@ -165,7 +165,7 @@ static bool load(struct opt_reader *r, const struct flags *flags)
     }
     own_strings(r);
     set_defaults(r);
-    opt_find_ports_refusing_public_peers(r);
+    opt_find_ports_refusing_public_ips(r);
     opt_add_notices(r);
     return true;
 }

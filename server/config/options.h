@@ -279,7 +279,7 @@ struct opt_leafnodes {
     int port;   /* 0: nobody can connect; -1: any free one */
     struct leaf_login *logins;
     size_t login_count;
-    bool blank_login;            /* The file sets the single user or password to an empty text. */
+    bool blank_login;            /* The authorization block has an empty `user` or `password`. */
     slice account;               /* of who needs no login */
     double auth_timeout_s;       /* 0: the default */
     struct leaf_remote *remotes; /* to connect to */
@@ -348,10 +348,9 @@ struct options {
     /* Unix time: when the first certificate comes close to its expiry (base/problem.h), and that expiry. */
     int64_t tls_renew_by, tls_renewal_expiry;
 
-    /* These are sets of 1 << opt_port_kind. `unwritten_hosts` has the ports without a configured host, and
-     * `private_ports` those of them without a login, which refuse public addresses. `private_over_websocket`
-     * has MQTT and leaf nodes if only the WebSocket port would admit them from such addresses without a
-     * login. */
+    /* Sets of 1 << opt_port_kind. `unwritten_hosts`: the ports whose host is not configured. `private_ports`:
+     * those of them that need no login, and so refuse peers with public addresses. `private_over_websocket`:
+     * MQTT and leaf nodes, if they need no login, so that the WebSocket port must refuse such peers. */
     unsigned unwritten_hosts, private_ports, private_over_websocket;
 
     /* listener and identity */
@@ -371,7 +370,7 @@ struct options {
     int https_port;                 /* the same */
     slice http_base_path;           /* as configured */
     slice http_user, http_password; /* both or neither; the password may be a bcrypt hash */
-    struct opt_list http_origins;   /* The origins whose web pages may read a port on loopback. */
+    struct opt_list http_origins;   /* Web origins that may read a monitoring port on loopback. */
     bool http_local_only;           /* /clusterz does not query other servers */
     int64_t max_closed_clients;     /* 10000; that monitoring remembers */
     int prof_port;                  /* 0: off; -1: any free port */
@@ -436,13 +435,12 @@ struct options {
     slice system_account;            /* as configured; empty: $SYS is made */
     bool no_system_account;
     struct opt_list algorithms;           /* allowed_algorithms as written; none: all */
-    unsigned refused_algorithms;          /* the set (identity/jwt.h) that allowed_algorithms omits */
+    unsigned refused_algorithms;          /* the algorithms (identity/jwt.h) not in allowed_algorithms */
     struct opt_operator operator;         /* or users bring tokens */
     const struct callout_config *callout; /* auth_callout; NULL: none */
     const struct oidc_config *oidc;       /* account/oidc/config.h; NULL: none */
-    const struct permissions_config
-        *default_permissions; /* The release whose stricter defaults apply, or empty. */
-    slice safe_defaults;      /* a release; empty: none */
+    const struct permissions_config *default_permissions;
+    slice safe_defaults; /* a release; empty: none */
     struct hardening hardening;
     struct opt_list
         dead_letter_subjects; /* pairs of an account and a pattern, which may be empty; none: all */
@@ -494,16 +492,16 @@ const char *options_safe_default(const struct options *o, size_t i, bool *on);
 /* Returns the latest value of `safe_defaults`, or NULL if the options have it. */
 const char *options_newer_safe_defaults(const struct options *o);
 
-/* Returns the address of `prof_port`, as a text with a NUL after it. */
+/* Returns the host on which the profiling port listens. A NUL byte follows the text. */
 slice options_prof_host(const struct options *o);
-/* Returns whether the TLS block `own` (or NULL) demands a certificate or pinned key, while WebSocket does
- * not. */
-bool options_websocket_skips_certificate(const struct options *o, const struct opt_tls *own);
+/* Returns whether the TLS block `own` (or NULL) requires a client certificate or a pinned key that the
+ * WebSocket port does not require. */
+bool options_websocket_skips_client_certs(const struct options *o, const struct opt_tls *own);
 /* Returns whether the WebSocket port admits a peer whose certificate this block, which may be NULL, refuses.
  */
 bool options_websocket_tls_is_weaker(const struct options *o, const struct opt_tls *own);
-/* Returns whether guard_websocket refuses NATS clients (or with `for_leaf`, leaf nodes) on the WebSocket
- * port. It does if MQTT clients need a login while those peers would need none. */
+/* Returns whether the option guard_websocket refuses NATS clients (or with `for_leaf`, leaf nodes) on the
+ * WebSocket port. It refuses them if they would need no login there, while MQTT clients need one. */
 bool options_websocket_admits_only_mqtt(const struct options *o, bool for_leaf);
 /* Returns whether dead_letter_subjects allows the account this subject. */
 bool options_allow_dead_letter(const struct options *, slice account, slice subject);

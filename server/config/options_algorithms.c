@@ -11,7 +11,7 @@ enum { CONTROL_LINE = 4096, LONG_CONNECT_LINE = GRANTS_CONNECT_MAX };
 enum { ML_DSA = 1 << NKEY_ML_DSA_44 | 1 << NKEY_ML_DSA_65 | 1 << NKEY_ML_DSA_87 };
 
 /* Returns the set of algorithms that a name allows, or 0. */
-static unsigned named(struct opt_reader *r, slice name)
+static unsigned parse_algorithm_name(struct opt_reader *r, slice name)
 {
     for (enum nkey_alg alg = NKEY_ML_DSA_44; alg <= NKEY_ML_DSA_87; alg++) {
         if (slice_eq_str(name, nkey_alg_name(alg)))
@@ -33,9 +33,9 @@ bool opt_read_algorithms(struct opt_reader *r, void *into, const struct cfg_entr
     for (size_t i = 0; names != NULL && i < count; i++) {
         if (!opt_string(r, v->type == CFG_LIST ? v->list->items[i] : v, &names[i]))
             return false;
-        if (named(r, names[i]) == 0)
+        if (parse_algorithm_name(r, names[i]) == 0)
             opt_error(r, v, "unsupported algorithm %s in allowed_algorithms", opt_quote(r, names[i]));
-        allowed |= named(r, names[i]);
+        allowed |= parse_algorithm_name(r, names[i]);
     }
     if (count == 0)
         opt_error(r, v, "allowed_algorithms cannot be empty");
@@ -103,7 +103,7 @@ const char *opt_check_algorithms(const struct options *o)
     return c.error;
 }
 
-/* A CONNECT is long if it may carry a JWT, a callout's token or a post-quantum signature. */
+/* A CONNECT line may be long if it can carry a JWT, an auth callout's token or a post-quantum signature. */
 static bool needs_long_connect_line(const struct options *o)
 {
     bool yes = opt_operator_mode(&o->operator) || o->callout != NULL ||

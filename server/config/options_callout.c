@@ -18,7 +18,7 @@ static bool set_issuer(struct opt_reader *r, void *into, const struct cfg_entry 
     struct callout_config *c = into;
     if (!opt_string(r, e->value, &c->issuer))
         return false;
-    if (nkey_is_key(c->issuer, CODEC_NKEY_ACCOUNT))
+    if (nkey_is_public_key(c->issuer, CODEC_NKEY_ACCOUNT))
         return true;
     opt_error(r, e->value, "Expected callout user to be a valid public account nkey, got %s",
               opt_quote(r, c->issuer));
@@ -31,7 +31,7 @@ static bool set_xkey(struct opt_reader *r, void *into, const struct cfg_entry *e
     struct callout_config *c = into;
     if (!opt_string(r, e->value, &c->xkey))
         return false;
-    if (nkey_is_key(c->xkey, CODEC_NKEY_CURVE))
+    if (nkey_is_public_key(c->xkey, CODEC_NKEY_CURVE))
         return true;
     opt_error(r, e->value, "Expected callout xkey to be a valid public xkey, got %s", opt_quote(r, c->xkey));
     broken(into);

@@ -183,7 +183,7 @@ static slice callout_text(const struct callout_config *a, const struct callout_c
 static void fixed_trust(struct compare *c)
 {
     const struct opt_operator *a = &c->a->operator, *b = &c->b->operator;
-    const char *wrong = opt_operators_unreloadable_change(a, b);
+    const char *wrong = opt_check_operator_reload(a, b);
     if (wrong != NULL)
         fail(c, arena_printf(c->arena,
                              "config reload not supported for TrustedOperators: old=%.*s, new=%.*s; %s",
@@ -362,7 +362,7 @@ static void compare_list(struct compare *c, const char *key, const struct opt_li
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: %s", key);
 }
 
-static const char *hardening_switch_text(bool is_strict, bool is_off)
+static const char *format_hardening_option(bool is_strict, bool is_off)
 {
     return is_strict ? "true" : is_off ? "false" : "unset";
 }
@@ -372,10 +372,10 @@ static void compare_guards(struct compare *c)
     const struct hardening *a = &c->a->hardening, *b = &c->b->hardening;
     if (a->check_targets != b->check_targets || a->ignore_targets != b->ignore_targets)
         changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: hardening.check_targets = %s",
-                hardening_switch_text(b->check_targets, b->ignore_targets));
+                format_hardening_option(b->check_targets, b->ignore_targets));
     if (a->check_reads != b->check_reads || a->ignore_reads != b->ignore_reads)
         changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: hardening.check_reads = %s",
-                hardening_switch_text(b->check_reads, b->ignore_reads));
+                format_hardening_option(b->check_reads, b->ignore_reads));
     compare_list(c, "proxy_protocol_from", &c->a->proxy_senders, &c->b->proxy_senders);
     compare_list(c, "dead_letter_subjects", &c->a->dead_letter_subjects, &c->b->dead_letter_subjects);
 }
@@ -896,7 +896,7 @@ static slice flags_text(struct compare *c, const struct options *o)
     return arena_printf(c->arena, "%.*s]", S(text));
 }
 
-static void compare_features(struct compare *c)
+static void compare_feature_flags(struct compare *c)
 {
     if (slice_eq(flags_text(c, c->a), flags_text(c, c->b)))
         return;
@@ -929,7 +929,7 @@ static void compare_labels(struct compare *c)
                slice_eq(a->metadata.items[i].value, b->metadata.items[i].value);
     if (!same)
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: metadata");
-    compare_features(c);
+    compare_feature_flags(c);
 }
 
 static void compare_last(struct compare *c)

@@ -260,9 +260,8 @@ static bool is_item(struct opt_reader *r, const struct cfg_value *v, const char 
     return v->type == CFG_MAP;
 }
 
-/* Reports `error` unless it is NULL, and returns whether it is NULL. */
-static bool account_hash_is_resolved(struct opt_reader *r, const struct cfg_value *v, const char *what,
-                                     const char *error)
+static bool report_error_if_any(struct opt_reader *r, const struct cfg_value *v, const char *what,
+                                const char *error)
 {
     if (error != NULL)
         opt_error(r, v, "Error adding %s: %s", what, error);
@@ -283,8 +282,8 @@ void opt_read_exports(struct opt_reader *r, const struct cfg_value *v, struct ac
         if (is_item(r, list->items[n], "Export") &&
             opt_read_block(r, &opt_export_block, &item, list->items[n]->map, NULL) &&
             item.kind != ITEM_NONE &&
-            account_hash_is_resolved(r, list->items[n], "export",
-                                     account_hashes_resolve(&item.config.subject, &names, r->arena)))
+            report_error_if_any(r, list->items[n], "export",
+                                account_hashes_resolve(&item.config.subject, &names, r->arena)))
             exports[account->export_count++] = item.config;
     }
 }
@@ -440,8 +439,8 @@ void opt_read_imports(struct opt_reader *r, const struct cfg_value *v, struct ac
         if (is_item(r, list->items[n], "Import") &&
             opt_read_block(r, &opt_import_block, &item, list->items[n]->map, NULL) &&
             item.kind != ITEM_NONE &&
-            account_hash_is_resolved(r, list->items[n], "import",
-                                     import_resolve_hashes(&item.config, account->name, r->arena)) &&
+            report_error_if_any(r, list->items[n], "import",
+                                import_resolve_hashes(&item.config, account->name, r->arena)) &&
             is_new_service(r, account, &item.config, list->items[n]))
             imports[account->import_count++] = item.config;
     }

@@ -19,8 +19,8 @@ void opt_check_sharing(struct opt_reader *r, const struct cfg_value *at);
 /* Reads `stamp_publisher`, which is a subject or a list of them. */
 bool opt_read_stamp_subjects(struct opt_reader *r, const struct cfg_value *v, struct stamped_subjects *out);
 
-/* Reads the map `v` of the account into *out and *count, leaving out invalid mappings. Returns false if `v`
- * is no map, which ends the enclosing block. */
+/* Reads an account's subject mappings from the map `v` into *out and *count, and skips invalid ones. Returns
+ * false if `v` is no map; the caller then stops reading the enclosing block. */
 bool opt_read_mappings(struct opt_reader *r, const struct cfg_value *v, slice account,
                        const struct mapping_config **out, size_t *count);
 

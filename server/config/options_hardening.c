@@ -11,7 +11,7 @@
 
 /* ---- the keys ---- */
 
-static bool read_hardening_switch(struct opt_reader *r, const struct cfg_entry *e, bool *strict, bool *off)
+static bool read_hardening_option(struct opt_reader *r, const struct cfg_entry *e, bool *strict, bool *off)
 {
     if (!opt_bool(r, e->value, strict))
         return false;
@@ -22,13 +22,13 @@ static bool read_hardening_switch(struct opt_reader *r, const struct cfg_entry *
 static bool set_check_targets_option(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     struct hardening *h = into;
-    return read_hardening_switch(r, e, &h->check_targets, &h->ignore_targets);
+    return read_hardening_option(r, e, &h->check_targets, &h->ignore_targets);
 }
 
 static bool set_check_reads_option(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     struct hardening *h = into;
-    return read_hardening_switch(r, e, &h->check_reads, &h->ignore_reads);
+    return read_hardening_option(r, e, &h->check_reads, &h->ignore_reads);
 }
 
 #define OPT_OWNER struct hardening
@@ -70,7 +70,7 @@ bool opt_read_hardening(struct opt_reader *r, void *into, const struct cfg_entry
 {
     if (e->value->type == CFG_MAP)
         opt_read_block(r, &opt_hardening_block, &((struct options *)into)->hardening, e->value->map, NULL);
-    else if (!e->value->used) /* A variable of this name is no error, because the Go server accepts it. */
+    else if (!e->value->used) /* The Go server allows a configuration variable with this name. */
         opt_error(r, e->value, "hardening must be a block such as {check_targets: true}, got %s",
                   opt_show(r, e->value));
     return true;
@@ -100,7 +100,7 @@ bool opt_read_http_origins(struct opt_reader *r, void *into, const struct cfg_en
 {
     const struct cfg_list *list;
     struct websocket_origin origin;
-    if (e->value->used) /* A variable of this name is no error, because the Go server accepts it. */
+    if (e->value->used) /* The file uses this key as a variable, as the Go server allows. */
         return true;
     if (!opt_list(r, e->value, &list))
         return false;
@@ -173,8 +173,8 @@ const char *opt_check_hardening(const struct options *o)
 {
     if (o->prof_tls && (o->https_port == 0 || o->tls == NULL))
         return "prof_tls needs https, whose certificate it uses";
-    const char *blank = opt_check_blank_logins(o);
-    return blank != NULL ? blank : opt_check_oidc_rules_open_to_anyone(o);
+    const char *blank = opt_check_empty_credentials(o);
+    return blank != NULL ? blank : opt_check_public_oidc_issuers(o);
 }
 
 slice options_prof_host(const struct options *o)
@@ -194,7 +194,7 @@ static bool has_pin(const struct opt_tls *tls, slice pin)
     return false;
 }
 
-bool options_websocket_skips_certificate(const struct options *o, const struct opt_tls *own)
+bool options_websocket_skips_client_certs(const struct options *o, const struct opt_tls *own)
 {
     const struct opt_tls *ws = o->websocket.l.tls;
     if (o->websocket.l.port == 0 || own == NULL || (!own->verify && own->pinned.count == 0))
@@ -209,7 +209,7 @@ bool options_websocket_skips_certificate(const struct options *o, const struct o
 
 bool options_websocket_tls_is_weaker(const struct options *o, const struct opt_tls *own)
 {
-    return options_websocket_skips_certificate(o, own) ||
+    return options_websocket_skips_client_certs(o, own) ||
            (o->websocket.l.port != 0 && own != NULL && (own->verify || own->pinned.count > 0) &&
             !slice_eq(o->websocket.l.tls->ca_file, own->ca_file));
 }

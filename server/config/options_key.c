@@ -67,7 +67,7 @@ static void store_default(const struct opt_key *key, void *field, bool before_pa
     }
 }
 
-/* The recursion is as deep as the constant tables are nested. */
+/* Sets the defaults of a block and its nested blocks: booleans before parsing, and the others after it. */
 static void store_defaults(const struct opt_block *block, struct options *o, bool before_parsing)
 {
     for (const struct opt_key *key = block->keys; key < block->keys + block->count; key++) {
@@ -144,7 +144,7 @@ const char *opt_changed_field(const struct opt_block *block, const struct opt_ke
     return arena_failed(arena) ? "out of memory" : (const char *)text.ptr;
 }
 
-/* The recursion is as deep as the constant tables are nested. */
+/* Recurses into nested blocks. The constant option tables bound the depth. */
 const char *opt_changed_key(const struct opt_block *block, const struct opt_block *skip,
                             const struct options *before, const struct options *after, struct arena *arena)
 {

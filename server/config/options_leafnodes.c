@@ -95,7 +95,7 @@ static bool set_nkey(struct opt_reader *r, void *into, const struct cfg_entry *e
     struct auth *a = into;
     if (!opt_string(r, e->value, &a->single.nkey))
         return false;
-    if (!nkey_is_key(a->single.nkey, CODEC_NKEY_USER))
+    if (!nkey_is_public_key(a->single.nkey, CODEC_NKEY_USER))
         opt_error(r, e->value, "Not a valid public nkey for leafnode authorization");
     return true;
 }

@@ -63,7 +63,7 @@ static const char *check_subjects(const struct options *o, const struct leaf_rem
         slice subject = subjects->items[i];
         /* An unresolved {{...}} function would be a literal token and deny nothing, so it is an error. */
         if (account_hashes_resolve(&subject, &any, o->arena) != NULL ||
-            account_hashes_subject_has_placeholder(subject) || !is_subject(subject))
+            account_hashes_has_placeholder(subject) || !is_subject(subject))
             return text_or_out_of_memory(
                 arena_printf(o->arena, "invalid %s for remote %.*s: subject \"%.*s\" is not a valid subject",
                              key, OPT_S(opt_remote_name(r, o->arena)), OPT_S(subjects->items[i])));

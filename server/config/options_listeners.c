@@ -87,8 +87,8 @@ static bool has_empty_credential(slice user, slice password, slice token)
     return opt_is_set_but_empty(user) || opt_is_set_but_empty(password) || opt_is_set_but_empty(token);
 }
 
-/* Returns whether an empty user, password or token stands in a block that applies to the listener. */
-static bool has_blank_login(const struct options *o, enum kind kind)
+/* Returns whether a block that applies to the listener sets a user, password or token to "". */
+static bool listener_has_empty_credential(const struct options *o, enum kind kind)
 {
     const struct opt_listener *own = kind == MQTT ? &o->mqtt.l : &o->websocket.l;
     switch (kind) {
@@ -110,20 +110,20 @@ static slice user_if_password_is_empty(slice user, slice password)
     return opt_is_set_but_empty(password) ? user : SLICE_EMPTY;
 }
 
-static slice server_user_with_blank_password(const struct options *o)
+static slice find_top_level_user_without_password(const struct options *o)
 {
     for (const struct user_config *u = o->users; u != NULL && u < o->users + o->user_count; u++) {
         if (user_if_password_is_empty(u->user, u->password).len > 0 && opt_needs_password(o, u->user))
             return u->user;
     }
-    /* `password` is a copy of the file's text, so only `blank_login` tells whether the file set it to "". */
+    /* Only `blank_login` tells a password that was set to "" from one that is absent. */
     return o->blank_login && o->password.len + o->token.len == 0 && opt_needs_password(o, o->user)
                ? o->user
                : SLICE_EMPTY;
 }
 
-/* Returns a user of the listener whose password is written and empty, or an empty slice. */
-static slice user_with_blank_password(const struct options *o, enum kind kind)
+/* Returns a user of the listener whose password is set to "", or an empty slice. */
+static slice find_blank_password_user(const struct options *o, enum kind kind)
 {
     const struct opt_listener *own = kind == MQTT ? &o->mqtt.l : &o->websocket.l;
     const struct opt_leafnodes *leaf = &o->leafnodes;
@@ -135,26 +135,26 @@ static slice user_with_blank_password(const struct options *o, enum kind kind)
     if (kind < NATS && own->user.len + own->token.len > 0)
         return own->token.len > 0 ? SLICE_EMPTY : user_if_password_is_empty(own->user, own->password);
     if (kind != LEAF || leaf->login_count == 0)
-        return server_user_with_blank_password(o);
+        return find_top_level_user_without_password(o);
     for (size_t i = 0; name.len == 0 && i < leaf->login_count; i++)
         name = user_if_password_is_empty(leaf->logins[i].user, leaf->logins[i].password);
     return leaf->tls != NULL && leaf->tls->verify_and_map ? SLICE_EMPTY : name;
 }
 
-const char *opt_check_blank_logins(const struct options *o)
+const char *opt_check_empty_credentials(const struct options *o)
 {
     struct listener all[KINDS];
     list_listeners(o, all);
     for (enum kind k = 0; k < KINDS; k++) {
         if (!all[k].exists || opt_is_loopback(all[k].host))
             continue;
-        slice user = user_with_blank_password(o, k), text;
+        slice user = find_blank_password_user(o, k), text;
         if (user.len > 0)
             text = arena_printf(o->arena,
                                 "user \"%.*s\" has an empty password, so anybody could log in on the %s "
                                 "port: give it one, or remove the key if its name is to be enough",
                                 OPT_S(user), options_port_name((enum opt_port_kind)k));
-        else if (!all[k].guarded && has_blank_login(o, k))
+        else if (!all[k].guarded && listener_has_empty_credential(o, k))
             text = arena_printf(o->arena,
                                 "an empty user, password or token would open the %s port to anybody: fill "
                                 "it in, or remove the key if the port is to be open",
@@ -197,9 +197,10 @@ const char *opt_unguarded_listener_advice(const struct options *o, enum opt_urge
     }
     if (first_guarded > NATS || (remote | local) == 0)
         return NULL;
-    /* Route and gateway ports with a configured host are exempt, as they are usually on a private network,
-     * unless only MQTT has a login. A WebSocket port on loopback counts, because a proxy can reach it. Other
-     * loopback ports count only if the port with the login is on loopback too. */
+    /* A port without a login gets a warning, with two exceptions. A route or gateway port with a configured
+     * host is probably private, and is exempt unless only the MQTT port has a login. A loopback port is
+     * exempt unless the port with the login is on loopback too, or it is the WebSocket port, which a proxy
+     * can expose. */
     unsigned inner = first_guarded == MQTT && !all[NATS].guarded ? 0 : 1u << ROUTE | 1u << GATEWAY;
     inner &= ~o->unwritten_hosts;
     unsigned reachable =
@@ -245,7 +246,7 @@ void opt_choose_default_listen_hosts(struct opt_reader *r)
                "port or host to reach it from elsewhere");
 }
 
-void opt_find_ports_refusing_public_peers(struct opt_reader *r)
+void opt_find_ports_refusing_public_ips(struct opt_reader *r)
 {
     struct options *o = r->o;
     struct listener all[KINDS];
@@ -260,7 +261,7 @@ void opt_find_ports_refusing_public_peers(struct opt_reader *r)
     if ((o->http_port != 0 || o->https_port != 0) && o->http_password.len == 0)
         open |= 1u << OPT_PORT_MONITORING;
     o->private_ports = open & o->unwritten_hosts;
-    /* The password of the websocket block applies only to NATS clients. */
+    /* MQTT and leaf nodes can use the WebSocket port without its password, which guards only NATS clients. */
     if (all[WEBSOCKET].exists && (o->unwritten_hosts >> WEBSOCKET & 1u) && !verifies(o->websocket.l.tls))
         o->private_over_websocket = open & (1u << MQTT | 1u << LEAF);
     if (o->private_ports != 0)

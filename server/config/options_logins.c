@@ -49,7 +49,7 @@ static bool has_restricting_claim_condition(const struct oidc_rule *rule)
     return is_selective;
 }
 
-const char *opt_check_oidc_rules_open_to_anyone(const struct options *o)
+const char *opt_check_public_oidc_issuers(const struct options *o)
 {
     for (size_t n = 0; o->oidc != NULL && n < o->oidc->issuer_count; n++) {
         const struct oidc_issuer *issuer = &o->oidc->issuers[n];

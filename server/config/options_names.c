@@ -1,5 +1,5 @@
-/* The names that cannot work: errors for those that would lose data, and warnings for those that work only on
- * a single server. docs/errors.md lists the rules. */
+/* Checks the configured names: an error if a name would cause data loss, and a warning if it works only on a
+ * single server. docs/errors.md lists the rules. */
 #include "codec/utf8.h"
 #include "fabric/fabric.h"
 #include "jetstream/directory/account_dirs.h"

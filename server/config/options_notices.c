@@ -1,5 +1,5 @@
 /* The notices of -t: each place in a file where midge is stricter than the Go server or an earlier release.
- * A setter adds those that concern one value, and this file those that depend on several keys. */
+ * This file adds those that depend on several keys. A notice about one value comes from that key's setter. */
 #include "account/callout.h"
 #include "server/config/options_read_private.h"
 
@@ -72,7 +72,7 @@ static void add_websocket_notices(struct opt_reader *r)
             "hardening.guard_websocket to false");
     const struct opt_tls *const blocks[] = {o->mqtt.l.tls, o->leafnodes.tls};
     for (size_t i = 0; i < 2; i++) {
-        if (options_websocket_skips_certificate(o, blocks[i]))
+        if (options_websocket_skips_client_certs(o, blocks[i]))
             opt_notice(
                 r, NULL,
                 "websocket admits %s only with a password, token or key, because their own port demands "

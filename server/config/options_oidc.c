@@ -450,7 +450,7 @@ bool opt_read_oidc(struct opt_reader *r, void *into, const struct cfg_entry *e)
     for (const struct cfg_entry *m = v->type == CFG_MAP ? v->map->first : NULL; m != NULL; m = m->next)
         has_issuers |= opt_key_index(&opt_oidc_block, m->key) == 0;
     if (!has_issuers) {
-        if (!v->used) /* A variable of this name is no error, because the Go server accepts it. */
+        if (!v->used) /* A value that is used as the variable $oidc is valid, as in the Go server. */
             opt_error(r, v, "oidc must be a block with a list `issuers`");
         return true;
     }

@@ -80,8 +80,8 @@ static bool jwt_text(struct opt_reader *r, slice named, slice *out, char err[JWT
     return false;
 }
 
-/* Takes the system account from an operator's JWT, and the resolver's URL from that of the only operator,
- * unless the configuration sets them. */
+/* Takes the system account from the operator's JWT, and also the resolver's URL if there is only one
+ * operator. Values set in the configuration take precedence. */
 static void apply_operator_defaults(struct opt_reader *r, const struct jwt *t)
 {
     const struct operator_claims *c = &t->operator;
@@ -124,7 +124,7 @@ bool opt_read_trusted(struct opt_reader *r, void *into, const struct cfg_entry *
     const struct cfg_value *last =
         count_of(e->value) == 0 ? e->value : item_of(e->value, count_of(e->value) - 1);
     for (size_t i = 0; i < o->trusted_count; i++) {
-        if (!nkey_is_key(o->trusted[i], CODEC_NKEY_OPERATOR))
+        if (!nkey_is_public_key(o->trusted[i], CODEC_NKEY_OPERATOR))
             opt_error(r, last, "trust key %s required to be a valid public operator nkey",
                       opt_quote(r, o->trusted[i]));
     }
@@ -361,7 +361,7 @@ static const struct jwt *find_operator(const struct opt_operator *o, slice subje
     return NULL;
 }
 
-const char *opt_operators_unreloadable_change(const struct opt_operator *from, const struct opt_operator *to)
+const char *opt_check_operator_reload(const struct opt_operator *from, const struct opt_operator *to)
 {
     bool is_same_set = from->operator_count == to->operator_count;
     for (size_t i = 0; i < from->operator_count; i++)
@@ -391,7 +391,7 @@ const char *opt_operator_check(const struct options *o)
     for (size_t i = 0; wrong == NULL && i < op->operator_count; i++) {
         const struct codec_json_strings *keys = &op->operators[i]->operator.signing_keys;
         for (size_t k = 0; wrong == NULL && k < keys->count; k++) {
-            if (!nkey_is_key(keys->items[k], CODEC_NKEY_OPERATOR))
+            if (!nkey_is_public_key(keys->items[k], CODEC_NKEY_OPERATOR))
                 wrong = text(o, "trusted Keys \"%.*s\" are required to be a valid public operator nkey",
                              OPT_S(slice_first(keys->items[k], 100)));
         }

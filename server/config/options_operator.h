@@ -73,11 +73,11 @@ bool opt_preload_read(struct opt_preload *p);
  * options. */
 const char *opt_operator_check(const struct options *o);
 
-/* Returns an error text if an operator is not valid at `now`, in Unix seconds. An operator that is unchanged
- * from the `running` options, which may be NULL, passes, so that its expiry blocks no other reload. */
+/* Returns an error text if an operator JWT is not valid at `now`, in Unix seconds. A JWT that is also in the
+ * `running` options (or NULL) is not checked, so that its expiry does not block reloads. */
 const char *opt_operator_check_times(const struct options *o, const struct options *running, int64_t now);
 /* Returns why a reload cannot replace the operators of `from` by those of `to`, or NULL. */
-const char *opt_operators_unreloadable_change(const struct opt_operator *from, const struct opt_operator *to);
+const char *opt_check_operator_reload(const struct opt_operator *from, const struct opt_operator *to);
 bool opt_has_operator(const struct opt_operator *o, const struct jwt *t);
 
 /* The opt_setters of the top-level keys. `into` is the struct options. */

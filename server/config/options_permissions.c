@@ -191,7 +191,8 @@ static bool set_responses(struct opt_reader *r, void *into, const struct cfg_ent
 
 /* ---- grants ---- */
 
-/* A variable may have the name of any key in this section, because the Go server accepts that. */
+/* Each key in this section is ignored if the file uses it as a variable, because the Go server allows
+ * variables with these names. */
 static bool set_reply_subjects(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     return e->value->used ||
@@ -273,8 +274,8 @@ const struct opt_block opt_permission_block = {OPT_KEYS("Permissions", permissio
                                                .unknown_after = " parsing permissions"};
 
 /* Denies everything if the file has an allow list that is still empty after the grants are added. */
-static void deny_all_if_empty(struct opt_reader *r, const struct cfg_value *at, const char *name,
-                              struct permission_rules *rules)
+static void deny_all_if_allow_list_empty(struct opt_reader *r, const struct cfg_value *at, const char *name,
+                                         struct permission_rules *rules)
 {
     if (rules->restricted || rules->allow.items == NULL || rules->allow.count > 0)
         return;
@@ -303,8 +304,8 @@ struct permissions_config *opt_read_permissions(struct opt_reader *r, const stru
         return NULL;
     if (p->responses && p->publish.allow.count == 0)
         p->publish.restricted = true;
-    deny_all_if_empty(r, v, "publish", &p->publish);
-    deny_all_if_empty(r, v, "subscribe", &p->subscribe);
+    deny_all_if_allow_list_empty(r, v, "publish", &p->publish);
+    deny_all_if_allow_list_empty(r, v, "subscribe", &p->subscribe);
     return p;
 }
 

@@ -43,7 +43,7 @@ const struct opt_block opt_rate_limit_block = {
 bool opt_read_rate_limit(struct opt_reader *r, const struct cfg_entry *e, struct rate_limit *out)
 {
     if (e->value->used && e->value->type != CFG_MAP)
-        return true; /* A variable of this name is no error, because the Go server accepts it. */
+        return true; /* The Go server allows a configuration variable with this name. */
     if (e->value->type != CFG_MAP) {
         opt_error(r, e->value, "rate_limit must be a block such as {msgs: 1000, bytes: 10MB}, got %s",
                   opt_show(r, e->value));

@@ -186,24 +186,25 @@ static inline bool opt_is_set_but_empty(slice text)
     return text.ptr != NULL && text.len == 0;
 }
 bool opt_websocket_admits_anonymous(const struct options *o);
-/* Returns the error for an empty credential that would admit other machines, or NULL. */
-const char *opt_check_blank_logins(const struct options *o);
+/* Returns an error text if an empty credential would admit clients from other machines, or NULL. */
+const char *opt_check_empty_credentials(const struct options *o);
 /* Returns whether the user needs a password to be protected. It does not if a certificate can name it, if it
  * is a `no_auth_user`, or if the auth callout checks it. */
 bool opt_needs_password(const struct options *o, slice user);
 /* Returns the error for an OIDC rule that would admit any token of a public issuer, or NULL. */
-const char *opt_check_oidc_rules_open_to_anyone(const struct options *o);
+const char *opt_check_public_oidc_issuers(const struct options *o);
 enum opt_urgency {
     OPT_WARNING, /* The configuration itself has a guard, and shows that somebody can pass it. */
     OPT_HINT,    /* It depends on users, tokens, features or networks that the configuration does not show. */
 };
 /* Returns the i-th text of that urgency about a guard that the options leave open, or NULL after the last. */
 const char *opt_hardening_advice(const struct options *o, enum opt_urgency urgency, size_t i);
-/* Notes which hosts the file does not set, and chooses the defaults that differ from 0.0.0.0. Call it before
- * the defaults of the keys are stored. */
+/* Records which listeners have no configured host, and chooses their default hosts. Call it before the other
+ * keys get their defaults. */
 void opt_choose_default_listen_hosts(struct opt_reader *);
-/* Finds the ports that refuse public addresses, and adds a notice for them. Call it after all defaults. */
-void opt_find_ports_refusing_public_peers(struct opt_reader *);
+/* Finds the ports that have neither a login nor a configured host, and so will refuse peers with a public IP
+ * address. Adds a notice about them. Call it after all defaults are set. */
+void opt_find_ports_refusing_public_ips(struct opt_reader *);
 /* Returns a text that names each listener without credentials beside one with them, or NULL. */
 const char *opt_unguarded_listener_advice(const struct options *o, enum opt_urgency urgency);
 /* Returns warning number *i about logins that admit strangers, which lives as long as the options. Otherwise

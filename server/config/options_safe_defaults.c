@@ -9,8 +9,8 @@ static const char *const releases[] = {[RELEASE_0_6_0] = "0.6.0", [RELEASE_0_7_0
 #define SETS(release, member) \
     {#member, _Generic(((struct options *)NULL)->member, bool: offsetof(struct options, member)), release}
 
-/* A value sets the keys of its release and of all earlier ones. The rows of a published release never change:
- * a new key gets the next release. docs/security.md has a row for each key. */
+/* `safe_defaults: RELEASE` turns on the keys of that release and all earlier ones. A published release's rows
+ * never change, so add a new key under the next release. docs/security.md lists each key. */
 static const struct safe_key {
     const char *path;
     size_t offset;
@@ -43,7 +43,7 @@ bool opt_read_safe_defaults(struct opt_reader *r, void *into, const struct cfg_e
     struct options *o = into;
     const struct safe_key *key;
     if (e->value->type != CFG_STRING || key_of(e->value->string, 0) == NULL) {
-        /* A variable of this name is no error, because the Go server accepts it. */
+        /* The Go server allows a configuration variable with this name. */
         if (!e->value->used)
             opt_error(r, e->value,
                       "safe_defaults must name a release that this server knows, such as \"%s\", got %s",

@@ -221,7 +221,7 @@ static bool set_busy_poll(struct opt_reader *r, void *into, const struct cfg_ent
     if (e->value->type == CFG_BOOL) {
         o->busy_poll = e->value->boolean;
         o->busy_poll_given = true;
-    } else if (!e->value->used) { /* A variable of this name is no error, because the Go server accepts it. */
+    } else if (!e->value->used) { /* The Go server allows a configuration variable with this name. */
         opt_error(r, e->value, "busy_poll must be true or false, got %s", opt_show(r, e->value));
     }
     return true;
@@ -233,7 +233,7 @@ static bool set_log_format(struct opt_reader *r, void *into, const struct cfg_en
     bool json = slice_eq_str(name, "json");
     if (json || slice_eq_str(name, "text"))
         ((struct options *)into)->log_json = json;
-    else if (!e->value->used) /* A variable of this name is no error, because the Go server accepts it. */
+    else if (!e->value->used) /* The Go server allows a configuration variable with this name. */
         opt_error(r, e->value, "log_format must be text or json, got %s", opt_show(r, e->value));
     return true;
 }

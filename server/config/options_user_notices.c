@@ -6,20 +6,20 @@
 static bool may_call_local_or_domain_api(const struct permissions *p, const char *local,
                                          const char *in_domain)
 {
-    return permissions_publish_some(p, slice_str(local)) ||
+    return permissions_may_publish_within(p, slice_str(local)) ||
            permissions_allow_api_of_some_domain(p, slice_str(in_domain));
 }
 #define MAY_CALL_SOME(p, call) may_call_local_or_domain_api(p, "$JS.API." call, "$JS.*.API." call)
 
-static bool is_pattern_in_publish_allow_list(const struct permissions *p, slice pattern)
+static bool allows_publish_pattern(const struct permissions *p, slice pattern)
 {
-    return permissions_publish_allow_covers(p, pattern) && permissions_publish_some(p, pattern);
+    return permissions_publish_allow_covers(p, pattern) && permissions_may_publish_within(p, pattern);
 }
 
 static void add_reply_subject_notice(struct opt_reader *r, const char *name, const struct permissions *p)
 {
     const slice inbox = SLICE_LIT("_INBOX.*.*");
-    if (permissions_publish_some(p, SLICE_LIT(">")) && !permissions_publish_all(p, inbox) &&
+    if (permissions_may_publish_within(p, SLICE_LIT(">")) && !permissions_publish_all(p, inbox) &&
         !permissions_receive(p, inbox, SLICE_EMPTY) && permissions_inbox_prefix(p).len == 0)
         opt_notice(r, NULL,
                    "user %s may name only reply subjects that it may subscribe or publish to: if it sends "
@@ -34,12 +34,12 @@ static void add_stream_permission_notices(struct opt_reader *r, const char *name
     const bool checks_targets =
                    !h->check_targets && !h->ignore_targets && !permissions_publish_all(p, SLICE_LIT(">")),
                checks_reads = !h->check_reads && !h->ignore_reads;
-    const bool administers = is_pattern_in_publish_allow_list(p, SLICE_LIT("$JS.API.STREAM.CREATE.*")) &&
-                             is_pattern_in_publish_allow_list(p, SLICE_LIT("$JS.API.STREAM.UPDATE.*"));
+    const bool administers = allows_publish_pattern(p, SLICE_LIT("$JS.API.STREAM.CREATE.*")) &&
+                             allows_publish_pattern(p, SLICE_LIT("$JS.API.STREAM.UPDATE.*"));
     const bool configures = MAY_CALL_SOME(p, "STREAM.CREATE.*") || MAY_CALL_SOME(p, "STREAM.UPDATE.*") ||
                             MAY_CALL_SOME(p, "STREAM.RESTORE.*");
     if (administers && ((checks_targets && permissions_find_deny(p, true, SLICE_LIT(">"), true).len > 0) ||
-                        (checks_reads && permissions_deny_application_subjects(p))))
+                        (checks_reads && permissions_have_deny_for_user_data(p))))
         opt_notice(
             r, NULL,
             "the deny entries of user %s also apply to the streams and consumers that it configures" SEE,
@@ -50,8 +50,8 @@ static void add_stream_permission_notices(struct opt_reader *r, const char *name
             "user %s may give a stream only the subjects, origins and destinations that its lists allow: "
             "add its subjects to subscribe, and the others to publish" SEE,
             name);
-    /* A user who may publish acks presumably reads its own consumers, and so needs no notice. */
-    if (!administers && checks_targets && !permissions_publish_some(p, SLICE_LIT("$JS.ACK.>")) &&
+    /* A user who may publish acks presumably may receive deliveries too, and needs no notice about them. */
+    if (!administers && checks_targets && !permissions_may_publish_within(p, SLICE_LIT("$JS.ACK.>")) &&
         (MAY_CALL_SOME(p, "CONSUMER.CREATE.>") || MAY_CALL_SOME(p, "CONSUMER.DURABLE.CREATE.>")))
         opt_notice(
             r, NULL,
@@ -66,14 +66,14 @@ static void add_notices_for_user(struct opt_reader *r, const struct user_config 
     const bool has_grants = u->permissions->has_grants;
     const char *name = opt_quote(r, u->user.len > 0 ? u->user : u->nkey);
     struct permissions *p = permissions_new(u->permissions, NULL);
-    if (p == NULL) /* The server reports an invalid entry when it compiles the lists. */
+    if (p == NULL) /* An invalid permission is reported later, when the server compiles the lists. */
         return;
     if (!has_grants && !h->check_targets && !h->ignore_targets)
         add_reply_subject_notice(r, name, p);
     if (!has_grants && reaches_streams)
         add_stream_permission_notices(r, name, p);
     if (reaches_streams && (has_grants || !h->ignore_reads) && u->permissions->subscribe.deny.count > 0 &&
-        permissions_deny_application_subjects(p) && MAY_CALL_SOME(p, ">"))
+        permissions_have_deny_for_user_data(p) && MAY_CALL_SOME(p, ">"))
         opt_notice(
             r, NULL,
             "the subscribe deny entries of user %s also withhold the stored messages that it pulls or gets, "

@@ -149,7 +149,7 @@ static const char *user_error(const struct user_config *u)
 {
     if (u->nkey.len == 0 && u->user.len == 0)
         return "User entry requires a user";
-    if (u->nkey.len > 0 && !nkey_is_key(u->nkey, CODEC_NKEY_USER))
+    if (u->nkey.len > 0 && !nkey_is_public_key(u->nkey, CODEC_NKEY_USER))
         return "Not a valid public nkey for a user";
     if (u->nkey.len > 0 && (u->user.len > 0 || u->password.len > 0))
         return "Nkey users do not take usernames or passwords";

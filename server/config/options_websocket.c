@@ -92,7 +92,7 @@ static bool read_header_names(struct opt_reader *r, const struct cfg_entry *e, c
 
 static bool set_http_publish_headers(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    return read_header_names(r, e, "http_publish_headers", http_headers_validate_allow_list_entry,
+    return read_header_names(r, e, "http_publish_headers", http_headers_check_allow_entry,
                              &of(into)->http_publish_headers);
 }
 

@@ -17,7 +17,7 @@ static void forward_log_line(void *ctx, enum log_level level, const struct log_n
     pthread_mutex_lock(&l->lock);
     if (level == LOG_FTL && l->fatal.text[0] == '\0')
         snprintf(l->fatal.text, sizeof l->fatal.text, "%.*s", LOG_SLICE(text));
-    /* must.h writes its line about a failed allocation to the configured log itself, so skip it here. */
+    /* must.h writes its out-of-memory line to the configured log itself, so do not repeat that line. */
     if (l->configured != NULL && !must_is_failing())
         log_text_about(l->configured, level, *names, text);
     pthread_mutex_unlock(&l->lock);

@@ -25,6 +25,6 @@ void allocator_thread_idle(void);
 void allocator_reclaim(void);
 
 /* [any thread] Returns the bytes of address space that the allocator keeps mapped for later blocks. */
-int64_t allocator_unused_space(void);
+int64_t allocator_unused_address_space(void);
 
 #endif

@@ -8,20 +8,20 @@
 #define TEXT_OF(number)  #number
 #define ARENA_CALL(i, f) "arena." TEXT_OF(i) "." f
 
-/* jemalloc reads this before main starts; MALLOC_CONF in the environment overrides it. Outboxes free their
- * chunks in every turn, so pages must stay for a moment, and chunks must fit into a thread's cache. A longer
- * decay time would only retain the memory of the tables and queues that were reallocated during a burst.
+/* jemalloc reads these settings before main starts; MALLOC_CONF in the environment overrides them. Outboxes
+ * free and reallocate chunks in every turn, so freed pages are kept briefly (dirty_decay_ms), and chunks must
+ * fit the thread cache (tcache_max). A longer decay would only keep the garbage of a burst.
  *
- * By default jemalloc does not split an extent of free pages that is 64 times as large as a request. A queue
- * of large messages leaves such extents whenever it drains, and the next messages would get new pages from
- * the kernel. lg_extent_max_active_fit removes that limit. */
+ * By default jemalloc does not split a free extent that is 64 times as large as a request. A draining queue
+ * of large messages leaves such extents, so the next messages would get new pages from the kernel.
+ * lg_extent_max_active_fit removes that limit. */
 #define SETTINGS                                                                      \
     "dirty_decay_ms:500,muzzy_decay_ms:0,max_background_threads:1,tcache_max:131072," \
     "lg_extent_max_active_fit:64"
 const char *malloc_conf = SETTINGS;
 
-/* Each of jemalloc's arenas maps ever larger ranges, and never unmaps them. Under a limit on the address
- * space, one arena would thus starve the others, so that case needs other settings. */
+/* By default a jemalloc arena never unmaps its address ranges. Under a limit on the address space, one arena
+ * would starve the others, so `retain` is turned off in that case. */
 static void choose_jemalloc_settings(void)
 {
     struct rlimit space, data;
@@ -30,8 +30,8 @@ static void choose_jemalloc_settings(void)
         malloc_conf = SETTINGS ",retain:false";
 }
 
-/* The loader calls this before the constructors of libraries, which allocate. Where the C library allocates
- * even earlier, the first settings hold. */
+/* The loader calls this before library constructors, which allocate. If the C library allocates even earlier,
+ * jemalloc has already read its settings, and `retain` stays on. */
 [[gnu::used,
   gnu::section(".preinit_array")]] static void (*const before_malloc)(void) = choose_jemalloc_settings;
 
@@ -75,7 +75,7 @@ static void refresh_statistics(void)
     (void)mallctl("epoch", NULL, NULL, &epoch, sizeof epoch);
 }
 
-int64_t allocator_unused_space(void)
+int64_t allocator_unused_address_space(void)
 {
     bool retains = true;
     size_t size = sizeof retains;

@@ -13,7 +13,7 @@ void allocator_thread_idle(void)
 {
 }
 
-int64_t allocator_unused_space(void)
+int64_t allocator_unused_address_space(void)
 {
     struct heap_usage usage = {};
 #if defined __GLIBC__ && __GLIBC_MINOR__ >= 33
@@ -37,7 +37,7 @@ void allocator_start(void)
     mallopt(M_TRIM_THRESHOLD, TOP_KEPT);
     mallopt(M_TOP_PAD, TOP_STEP);
     mallopt(M_MMAP_THRESHOLD, TOP_KEPT);
-    if (address_limit() > 0) /* Each further malloc arena would map 64 MiB. */
+    if (address_limits_lowest_bytes() > 0) /* Each further malloc arena would map 64 MiB. */
         mallopt(M_ARENA_MAX, 1);
 }
 

@@ -70,8 +70,8 @@ static void format_url(const struct http_url *url, uint16_t port, const char *ta
     codec_out_byte(&out, '\0');
 }
 
-/* When the transfer ends, libcurl then leaves a hanging name lookup to its thread, which frees itself later.
- * A libcurl before 7.87 refuses the option, and waits. */
+/* Makes libcurl end a transfer without waiting for a hung DNS lookup, whose thread cleans up later. libcurl
+ * before 7.87 refuses the option, and waits. */
 static void abandon_hung_lookups(struct http_transfer *t)
 {
     enum { QUICK_EXIT = CURLOPTTYPE_LONG + 322 }; /* CURLOPT_QUICK_EXIT, which older headers lack */

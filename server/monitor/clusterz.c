@@ -1,7 +1,7 @@
 /* /clusterz: the cluster's problems and servers, and one page of its accounts, streams or consumers.
  *
- * The reply is written in a job from the cached replies of all servers (survey.h). Its size does not depend
- * on how many streams and consumers there are. docs/api.md lists the parameters. */
+ * The reply is written by a pool job from the cached replies of all servers (survey.h). Its size does not
+ * depend on how many streams and consumers there are. docs/api.md lists the parameters. */
 #include "base/container_of.h"
 #include "base/must.h"
 #include "server/monitor/history.h"
@@ -248,7 +248,7 @@ static void on_survey(struct survey_waiter *waiter, struct survey *s)
         atomic_store(&a->monitor->peer_has_password, true);
     /* The survey has data of other servers, which may no longer be shown, for example after a reload. Request
      * a new one. */
-    if (survey_has_restricted_data(s, a->monitor)) {
+    if (survey_has_data_now_forbidden(s, a->monitor)) {
         survey_drop(s);
         surveyor_get(a->monitor->surveyor, waiter);
         return;

@@ -39,7 +39,7 @@ static void add_subjects(struct client_view *v, const struct leaf_view *l, uint8
 }
 
 /* Returns a client view that describes a leaf node connection. The caller owns it. */
-static struct client_view *view_of(const struct connz *z, const struct leaf_view *l)
+static struct client_view *client_view_of_leaf(const struct connz *z, const struct leaf_view *l)
 {
     const struct connz_options *o = &z->options;
     slice name = slice_str(l->name), ip = slice_str(l->ip), user = slice_str(l->user),
@@ -97,7 +97,7 @@ void connz_add_leafs(struct connz *z)
     for (size_t i = 0; i < count; i++) {
         bool fits = connz_passes_filters(o, list[i].lid, slice_str(list[i].user), SLICE_EMPTY) &&
                     (o->filter_subject.len == 0 || overlaps(&list[i], o->filter_subject));
-        struct client_view *v = fits ? view_of(z, &list[i]) : NULL;
+        struct client_view *v = fits ? client_view_of_leaf(z, &list[i]) : NULL;
         z->total += fits;
         if (v != NULL)
             z->views[z->count++] = v;

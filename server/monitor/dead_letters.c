@@ -8,10 +8,11 @@
 #include <stdlib.h>
 
 enum {
-    /* The headers of a larger stream are not read, because that would hold up its loop and fill its cache. */
+    /* In a larger stream, reading the message headers would stall its loop and fill its cache. */
     READ_MESSAGES_MAX = 16384,
     READ_BYTES_MAX = 16 << 20,
-    /* With more consumers than this, a large stream does not count the dead letters on each one's subject. */
+    /* If more consumers than this send dead letters to a large stream, they are not counted by subject. Each
+     * consumer then gets the stream's total number of messages as an upper bound. */
     COUNTS_MAX = 64,
     BATCH = 64,
 };
@@ -38,14 +39,14 @@ static int compare_account_and_stream(const struct js_dead_letter_view *v, slice
     return order != 0 ? order : slice_cmp(v->stream, stream);
 }
 
-static int compare_subjects(const void *x, const void *y)
+static int compare_by_subject(const void *x, const void *y)
 {
     const struct js_dead_letter_view *a = x, *b = y;
     const int order = compare_account_and_stream(a, b->account, b->stream);
     return order != 0 ? order : slice_cmp(a->pattern, b->pattern);
 }
 
-static int compare_consumers(const void *x, const void *y)
+static int compare_by_consumer(const void *x, const void *y)
 {
     const struct js_dead_letter_view *a = x, *b = y;
     int order = compare_account_and_stream(a, b->account, b->stream);
@@ -56,7 +57,7 @@ static int compare_consumers(const void *x, const void *y)
 void dead_letter_subjects_find(struct dead_letter_subjects *d, const struct js_node *node, bool by_consumer)
 {
     int (*const compare_views)(const void *, const void *) =
-        by_consumer ? compare_consumers : compare_subjects;
+        by_consumer ? compare_by_consumer : compare_by_subject;
     js_view_each_dead_letter_stream(node, count_dead_letter_destination, d);
     if (d->room == 0)
         return;
@@ -77,8 +78,8 @@ void dead_letter_subjects_find(struct dead_letter_subjects *d, const struct js_n
 }
 
 /* Returns the part of `d` that belongs to the stream. The result owns nothing. */
-static struct dead_letter_subjects dead_letter_subjects_of_stream(const struct dead_letter_subjects *d,
-                                                                  const struct js_stream_figures *f)
+static struct dead_letter_subjects select_subjects_of_stream(const struct dead_letter_subjects *d,
+                                                             const struct js_stream_figures *f)
 {
     size_t first = 0, end = d->count;
     while (first < end) {
@@ -99,15 +100,15 @@ static struct dead_letter_subjects dead_letter_subjects_of_stream(const struct d
 double dead_letter_count_in_stream(const struct dead_letter_subjects *d, struct hosted_stream *h,
                                    const struct js_stream_figures *f)
 {
-    const struct dead_letter_subjects own = dead_letter_subjects_of_stream(d, f);
+    const struct dead_letter_subjects own = select_subjects_of_stream(d, f);
     if (own.count == 0)
         return NAN;
     return (double)js_view_count_matching_messages(
         h, (struct store_filter){.subjects = own.patterns, .count = own.count});
 }
 
-/* Counts the dead letters of each view's consumer. Consumers can share a subject, so only the headers say
- * whose a letter is. Returns false if the store has to read its disk first, or has failed. */
+/* Counts the dead letters of each consumer in `own`. Consumers can share a subject, so it reads each
+ * message's headers. Returns false if the store would have to wait for the disk, or has failed. */
 static bool count_dead_letters_per_consumer(const struct dead_letter_subjects *own, struct store *store,
                                             slice domain, uint64_t *counts)
 {
@@ -122,7 +123,7 @@ static bool count_dead_letters_per_consumer(const struct dead_letter_subjects *o
                 continue;
             dead_copy_read_origin(batch[i].hdr, &key.origin, &key.consumer);
             const struct js_dead_letter_view *v =
-                bsearch(&key, own->views, own->count, sizeof key, compare_consumers);
+                bsearch(&key, own->views, own->count, sizeof key, compare_by_consumer);
             if (v != NULL)
                 counts[v - own->views]++;
         }
@@ -134,7 +135,7 @@ void dead_letter_write_consumer_counts(const struct dead_letter_subjects *d, con
                                        struct hosted_stream *h, struct codec_json_writer *w)
 {
     const struct js_stream_figures f = js_view_stream_figures(h);
-    const struct dead_letter_subjects own = dead_letter_subjects_of_stream(d, &f);
+    const struct dead_letter_subjects own = select_subjects_of_stream(d, &f);
     if (own.count == 0)
         return;
     uint64_t *counts = must_calloc(own.count, sizeof *counts);

@@ -24,9 +24,8 @@ static bool is_numeric_host(slice host)
     return i == host.len || memchr(host.ptr, ':', host.len) != NULL;
 }
 
-/* Returns whether the Host header suggests DNS rebinding: another site may have pointed that name at
- * loopback, so that its page has this port's origin and sends no Origin. Such a page can add a proxy's
- * headers, but its Host must name the port at which it reaches this server. */
+/* Returns whether the Host header suggests DNS rebinding, in which a site points its name at loopback so that
+ * its page counts as same-origin. Such a page can forge proxy headers, but not the port in Host. */
 static bool may_be_dns_rebinding(const struct options *o, const struct http_request *r)
 {
     enum { HTTP_PORT = 80 };
@@ -41,13 +40,13 @@ static bool may_be_dns_rebinding(const struct options *o, const struct http_requ
 const char *foreign_page_refusal_reason(const struct options *o, const struct http_request *r)
 {
     struct websocket_origin from;
-    /* A password suffices: no web page knows it, and no reply lets another site use the browser's
-     * credentials. */
+    /* A port with a password needs no check: other sites do not know it, and no response allows them to use
+     * the browser's stored credentials. */
     const bool is_local_port = websocket_is_loopback(o->http_host);
     if ((!r->on_loopback && !is_local_port) || o->http_password.len > 0)
         return NULL;
-    /* A page of another origin cannot add a proxy's headers, so they show that a port on all addresses is
-     * published on purpose. */
+    /* A cross-origin page cannot set proxy headers. So on a port that listens on all addresses, they show
+     * that a proxy exposes the port on purpose. */
     if ((is_local_port || !r->forwarded) && !websocket_origin_is_local(r->origin) &&
         (websocket_origin_read(r->origin, &from) != NULL || !is_listed(o, &from, false)))
         return "a page of another site may not read a port on loopback: list its origin in http_origins";

@@ -1,5 +1,5 @@
-/* foreign_pages.h: keeps the pages of other sites from a monitoring or profiling port on loopback, which a
- * browser on this machine reaches for any page.
+/* foreign_pages.h: stops other sites' web pages from using a local browser to read a monitoring or profiling
+ * port on loopback.
  *
  * The function is pure, may run on any thread, and keeps nothing of its arguments. */
 #ifndef SERVER_MONITOR_FOREIGN_PAGES_H

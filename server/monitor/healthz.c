@@ -42,8 +42,8 @@ static const struct codec_json_field rows[] = {
 static const struct codec_json_table table =
     CODEC_JSON_TABLE("server.HealthzEventOptions", struct healthz_options, rows);
 
-/* A later release may add a parameter that makes the check stricter. A probe that asks for one must not pass
- * here, so a parameter that is unknown and true is an error. */
+/* A later release may add a parameter that makes the health check stricter. A probe that relies on it must
+ * not pass on this release, so an unknown parameter set to true is an error. */
 #define UNKNOWN_SWITCH "unknown health check option: "
 
 static bool is_known_option(slice name)
@@ -56,7 +56,7 @@ static bool is_known_option(slice name)
 }
 
 /* Returns the name of an unknown member of the request's JSON that is true, or an empty slice. */
-static slice find_unknown_true_option(slice body)
+static slice find_unknown_enabled_option(slice body)
 {
     struct codec_json p;
     struct codec_json_token key, value;
@@ -117,7 +117,7 @@ bool healthz_ok(const struct monitor *m)
     return serves && !atomic_load(&m->config.host->lame_duck);
 }
 
-/* Returns whether there are operators and none is valid, and then writes the error about one of them. */
+/* Returns true, and writes an error to `text`, if there are operator JWTs and none is valid now. */
 static bool lacks_valid_operator(const struct view_request *a, char text[ERROR_TEXT_MAX])
 {
     const struct opt_operator *o = &view_server_options(a)->operator;
@@ -422,7 +422,7 @@ void view_healthz(struct view_request *a)
     view_count_request(a, MONITOR_HEALTHZ);
     if (!view_read_options(a, &options, &o))
         return;
-    const slice unknown = a->form == MONITOR_QUERY ? SLICE_EMPTY : find_unknown_true_option(a->options);
+    const slice unknown = a->form == MONITOR_QUERY ? SLICE_EMPTY : find_unknown_enabled_option(a->options);
     if (unknown.len > 0) {
         view_fail(a, a->home, 400, UNKNOWN_SWITCH "%.*s", LOG_SLICE(slice_first(unknown, 128)));
         return;

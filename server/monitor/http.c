@@ -57,7 +57,7 @@ struct http_conn {
     /* Reading is paused, because a request is being handled or waits until the previous response is
      * written. */
     bool busy;
-    bool is_serving; /* The connection counts in the server's `serving`. */
+    bool is_serving; /* A response is in progress, and is counted in the server's `serving`. */
     bool quiet;      /* The connection is idle between two requests. */
 };
 
@@ -281,9 +281,9 @@ static void on_request_line(struct http_conn *c, const struct codec_http_event *
     split_target(c, e->start.target.len);
 }
 
-/* Returns whether there is memory for another response. Each may become as large as the largest so far, and
- * takes a multiple of that while it is built. Two requests and all health checks are always served. */
-static bool has_memory(const struct http_conn *c)
+/* Returns whether there is memory for another response. Each is assumed to need four times the size of the
+ * largest so far. The check is skipped for /healthz, and while fewer than two requests are being served. */
+static bool has_memory_for_response(const struct http_conn *c)
 {
     const struct http_server *s = c->server;
     const int64_t each = 4 * s->largest + (512 << 10);
@@ -302,7 +302,7 @@ static void dispatch_request(void *ctx)
         return;
     }
     net_disarm(c->conn.loop, &c->timer);
-    if (!has_memory(c)) {
+    if (!has_memory_for_response(c)) {
         refuse(c, 503, ": the server is near its memory limit");
         return;
     }
@@ -312,7 +312,7 @@ static void dispatch_request(void *ctx)
 }
 
 /* Keeps the first value of a header in *copy, and points *field at it. */
-static void keep_header(slice value, uint8_t **copy, slice *field)
+static void copy_first_header_value(slice value, uint8_t **copy, slice *field)
 {
     value = slice_first(value, HTTP_AUTHORIZATION_MAX);
     if (*copy != NULL || value.len == 0)
@@ -349,11 +349,11 @@ static void on_header(struct http_conn *c, slice name, slice value)
 {
     struct http_request *r = &c->request;
     if (is_named(name, "authorization"))
-        keep_header(value, &c->authorization, &r->authorization);
+        copy_first_header_value(value, &c->authorization, &r->authorization);
     else if (is_named(name, "origin"))
-        keep_header(value, &c->origin, &r->origin);
+        copy_first_header_value(value, &c->origin, &r->origin);
     else if (is_named(name, "host"))
-        keep_header(value, &c->host, &r->host);
+        copy_first_header_value(value, &c->host, &r->host);
     else if (is_named(name, "accept") && value.len > 0)
         r->openmetrics = accepts_openmetrics(value);
     r->by_browser |= is_named(name, "accept-language") || is_named(name, "sec-fetch-site") ||
@@ -475,7 +475,7 @@ static void on_closed(struct net_conn *conn)
     struct http_conn *c = conn_of(conn);
     net_disarm(conn->loop, &c->timer);
     atomic_fetch_sub(&c->server->conns, 1);
-    if (conn->holds == 0) /* While the connection is held, the response is still being built. */
+    if (conn->holds == 0) /* Otherwise a handler holds the connection, and is building the response. */
         set_response_in_progress(c, false);
 }
 
@@ -552,7 +552,7 @@ struct http_server *http_server_new(const struct http_config *config)
     struct http_server *s = must_calloc(1, sizeof *s);
     s->config = *config;
     s->listener = net_listener_new(config->loops, &listener, s);
-    net_listener_set_guard(s->listener, config->guard);
+    net_listener_set_accept_guard(s->listener, config->guard);
     return s;
 }
 

@@ -11,7 +11,7 @@
 
 struct jsz_options {
     bool accounts, streams, consumers, direct, config, leader_only, raft, stream_leader_only;
-    bool dead_letters; /* The leader of each stream counts its dead letters by consumer. */
+    bool dead_letters; /* Report each stream's dead letters by consumer. */
     int64_t offset, limit;
     slice account;
 };
@@ -70,9 +70,9 @@ void jsz_write(struct jsz *z);
 /* Frees the state, but does not end the request. */
 void jsz_free(struct jsz *z);
 
-/* [a->home] Adds up the accounts on the API loop, and then calls `done` on the home loop with totals that are
- * valid during the call. They are NULL without JetStream. While the API loop is
- * stalled, they are the previous totals, without the meta group. */
+/* [a->home] Sums the accounts' usage on the API loop, and then calls `done` on a->home. `stats` is valid
+ * during that call, and is NULL without JetStream. While the API loop is stalled, `stats` has the previous
+ * totals and no data about the meta group. */
 void jsz_sum(struct view_request *a, void (*done)(struct view_request *a, const struct jsz_stats *stats));
 
 /* These write the parts that /varz has too: the member `config`, the members of `stats`, the meta group under

@@ -1,7 +1,7 @@
 /* jsz_rows.h: the JSON of /jsz, from midge or the Go server, read into rows for /clusterz.
  * /metrics has the same rows (metrics_rows.h).
  *
- * [job] A row points into its document and into the arena, and is valid as long as both are. Numbers are
+ * [pool job] A row points into its document and into the arena, and is valid as long as both are. Numbers are
  * doubles, as in Prometheus; NAN means that there is no sample. */
 #ifndef SERVER_MONITOR_JSZ_ROWS_H
 #define SERVER_MONITOR_JSZ_ROWS_H
@@ -59,7 +59,7 @@ struct consumer_row {
     slice description; /* Only /metrics sets this field. */
     slice labels;      /* /metrics keeps the text of the row's labels here. */
     slice name, created;
-    bool is_unread; /* No client receives its messages. Only local consumers set this. */
+    bool is_unread; /* No client reads from this consumer. Set only for /metrics. */
     slice config;   /* JSON; empty if it was not requested */
     struct ordering_row ordering;
     struct dead_letter_row dead_letter;
@@ -114,7 +114,7 @@ struct stream_config_row {
     bool sealed;
 };
 
-/* The number of one consumer's dead letters in a stream. `parts` streams capture its dead letter subject. */
+/* One consumer's dead letters in one stream. `parts` is the number of streams that store its dead letters. */
 struct letter_count_row {
     slice stream, consumer;
     double count, parts;
@@ -132,7 +132,7 @@ struct stream_row {
     struct codec_json_array sources;       /* The items are of type struct origin_row. */
     struct codec_json_array consumers;     /* The items are of type struct consumer_row. */
     struct codec_json_array letter_counts; /* The items are of type struct letter_count_row. */
-    double dead_letters; /* Only for /metrics. NAN if no consumer's dead letters go to the stream. */
+    double dead_letters;                   /* Set only for /metrics. NAN if this is no dead letter stream. */
     bool has_group, has_state, has_mirror;
 };
 

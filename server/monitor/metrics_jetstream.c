@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ROW_BYTES 5120 /* The samples of a stream or consumer with short names fit into so many bytes. */
+#define ROW_BYTES 5120 /* An estimate of the bytes of one stream's or consumer's samples. */
 
 struct writer {
     const struct metrics *m;
@@ -55,7 +55,7 @@ static void put_leader(const struct writer *w, const char *name, const char *fla
     metrics_put_label(w->m, flag, leads(w, g) ? SLICE_LIT("true") : SLICE_LIT("false"));
 }
 
-/* Writes the metric's name, and declares it before its first sample. */
+/* Begins a sample with the metric's name. Before a metric's first sample, it writes the declaration. */
 static void begin_sample(struct writer *w, const struct metric *metric)
 {
     if (w->declared != metric->name)
@@ -86,14 +86,14 @@ static void put_account_labels(const struct writer *w, slice id, slice name)
     metrics_put_label(w->m, "account_id", id);
 }
 
-/* The copy is empty after an allocation failure. */
-static slice copy_page_text_from_offset(const struct writer *w, size_t start)
+/* Returns a copy of the response from offset `start` on, or an empty slice on allocation failure. */
+static slice copy_response_from_offset(const struct writer *w, size_t start)
 {
     const struct codec_out *out = &w->m->text->out;
     return codec_out_ok(out) ? arena_copy(w->z->arena, slice_from(codec_out_slice(out), start)) : SLICE_EMPTY;
 }
 
-/* A row has about ten samples, and its labels are escaped only for the first. */
+/* A stream has about ten samples, so its labels are formatted once and cached in the row. */
 static void begin_stream_sample(struct writer *w, const struct metric *metric, struct stream_row *r)
 {
     begin_sample(w, metric);
@@ -105,7 +105,7 @@ static void begin_stream_sample(struct writer *w, const struct metric *metric, s
     metrics_put_label(w->m, "stream_name", r->name);
     put_leader(w, "stream_leader", "is_stream_leader", &r->group);
     metrics_put_label(w->m, "stream_raft_group", r->raft_group);
-    r->labels = copy_page_text_from_offset(w, start);
+    r->labels = copy_response_from_offset(w, start);
 }
 
 /* ---- the server and its accounts ---- */
@@ -189,7 +189,7 @@ static void put_streams(struct writer *w)
 #undef AT
     for (size_t m = 0; m < countof(all); m++) {
         for (size_t i = 0; i < w->rows.count; i++) {
-            if (!w->rows.streams[i].has_state) /* The stream cannot read its files. */
+            if (!w->rows.streams[i].has_state) /* The stream's files are unreadable. */
                 continue;
             begin_stream_sample(w, &all[m], &w->rows.streams[i]);
             metrics_end_sample(w->m, number_at(&w->rows.streams[i], &all[m]));
@@ -215,7 +215,7 @@ static void put_refused_and_skipped(struct writer *w)
     }
 }
 
-static void put_dead_letters(struct writer *w)
+static void put_dead_letter_metrics(struct writer *w)
 {
     static const struct metric metric = {"stream_dead_letters", "Dead letters that the stream holds.", 0};
     for (size_t i = 0; i < w->rows.count; i++) {
@@ -407,7 +407,7 @@ static void begin_consumer_sample(struct writer *w, const struct metric *metric,
     put_leader(w, "consumer_leader", "is_consumer_leader", &c->group);
     if (c->description.len > 0) /* Prometheus treats an empty label as absent */
         metrics_put_label(w->m, "consumer_desc", c->description);
-    c->labels = copy_page_text_from_offset(w, start);
+    c->labels = copy_response_from_offset(w, start);
 }
 
 static void put_consumer_metric(struct writer *w, const struct metric *metric, struct stream_row *stream)
@@ -533,13 +533,13 @@ void metrics_put_jetstream(const struct metrics *m, slice server_name, slice dom
                           z == NULL);
     if (z == NULL)
         return;
-    /* The room is reserved at once, because a page of megabytes would be copied at each doubling. */
+    /* Reserve the space now, because a response of megabytes would be copied at each doubling. */
     text_reserve(m->text, ROW_BYTES * (w.rows.count + at_most(z->consumers, METRICS_ROWS)));
     put_server(&w);
     put_accounts(&w);
     put_streams(&w);
     put_refused_and_skipped(&w);
-    put_dead_letters(&w);
+    put_dead_letter_metrics(&w);
     put_repairs(&w);
     put_tier_service(&w);
     put_tiers(&w);

@@ -57,8 +57,8 @@ void metrics_put_gateways(const struct metrics *m, slice gatewayz);
 
 struct jsz;
 struct metrics_collector;
-/* Writes the JetStream series. `z` has all accounts, and the collector its streams and consumers. Both are
- * NULL for a server without JetStream (not `enabled`), and while JetStream's threads are stalled. */
+/* Writes the JetStream series. `z` has the accounts, and the collector has the streams and consumers. Both
+ * are NULL if the server has no JetStream (`enabled` is false), or while JetStream's threads are stalled. */
 void metrics_put_jetstream(const struct metrics *m, slice server_name, slice domain, bool enabled,
                            const struct jsz *z, struct metrics_collector *);
 

@@ -25,7 +25,7 @@ struct copied_stream {
     size_t consumer_count, leaderless_consumers;
 };
 
-/* What one loop has copied. The copies lie in the arena. */
+/* The stream and consumer data that one loop has copied into `arena`. */
 struct loop_copies {
     struct arena *arena;
     struct text details; /* The buffer in which a stream's or consumer's extra JSON members are written. */
@@ -54,7 +54,7 @@ static struct codec_json_writer begin_details_json_object(struct loop_copies *l)
 }
 
 /* Returns a copy of the object, or an empty slice if it has no members. */
-static slice end_details_json_object(struct loop_copies *l, struct codec_json_writer *w)
+static slice finish_and_copy_json_object(struct loop_copies *l, struct codec_json_writer *w)
 {
     codec_json_object_end(w);
     l->has_failed |= !codec_out_ok(&l->details.out);
@@ -64,7 +64,7 @@ static slice end_details_json_object(struct loop_copies *l, struct codec_json_wr
 }
 
 /* Shortens a description at a character boundary, because Prometheus refuses invalid UTF-8. */
-static slice shorten(slice description)
+static slice shorten_description(slice description)
 {
     size_t len = description.len < DESCRIPTION_MAX ? description.len : DESCRIPTION_MAX;
     while (len > 0 && len < description.len && (description.ptr[len] & 0xc0) == 0x80)
@@ -81,12 +81,12 @@ static void copy_consumer(void *ctx, const struct js_consumer_view *v)
     if (c == NULL)
         return;
     *c = (struct copied_consumer){.name = arena_copy(l->arena, v->name),
-                                  .description = arena_copy(l->arena, shorten(v->description)),
+                                  .description = arena_copy(l->arena, shorten_description(v->description)),
                                   .leader = arena_copy(l->arena, v->leader),
                                   .figures = js_view_consumer_figures(v)};
     struct codec_json_writer w = begin_details_json_object(l);
-    js_view_consumer_details(v, &w);
-    c->details = end_details_json_object(l, &w);
+    js_view_write_consumer_details(v, &w);
+    c->details = finish_and_copy_json_object(l, &w);
     *l->consumers_end = c;
     l->consumers_end = &c->next;
 }
@@ -104,14 +104,14 @@ static void copy_stream(void *ctx, unsigned loop, struct hosted_stream *h)
     for (size_t i = 0; i < countof(names); i++)
         *names[i] = arena_copy(l->arena, *names[i]);
     struct codec_json_writer w = begin_details_json_object(l);
-    js_view_stream_details(h, &w);
-    s->details = end_details_json_object(l, &w);
+    js_view_write_stream_details(h, &w);
+    s->details = finish_and_copy_json_object(l, &w);
     s->dead_letters = dead_letter_count_in_stream(&c->dead_letters, h, &s->figures);
     l->streams = s;
     l->count++;
     l->consumers_end = &s->consumers;
     if (s->figures.has_state)
-        js_view_consumers(h, false, copy_consumer, l);
+        js_view_each_consumer(h, false, copy_consumer, l);
 }
 
 static void find_dead_letter_subjects(void *ctx)
@@ -149,7 +149,7 @@ void metrics_collector_free(struct metrics_collector *c)
 
 /* ---- in the job ---- */
 
-static struct position_row position_row_of(struct consumer_position p, int64_t active, int64_t now)
+static struct position_row make_position_row(struct consumer_position p, int64_t active, int64_t now)
 {
     const double age = active == STORE_TIME_NONE ? NAN
                        : active < now            ? ((double)now - (double)active) / 1e9
@@ -157,7 +157,7 @@ static struct position_row position_row_of(struct consumer_position p, int64_t a
     return (struct position_row){.consumer = (double)p.consumer, .stream = (double)p.stream, .age = age};
 }
 
-static bool fill_consumer(const struct jsz *z, const struct copied_consumer *c, struct consumer_row *row)
+static bool fill_consumer_row(const struct jsz *z, const struct copied_consumer *c, struct consumer_row *row)
 {
     const struct consumer_figures *f = &c->figures;
     *row = (struct consumer_row){0};
@@ -167,8 +167,8 @@ static bool fill_consumer(const struct jsz *z, const struct copied_consumer *c, 
     row->description = c->description;
     row->is_unread = f->is_unread;
     row->group.leader = c->leader;
-    row->delivered = position_row_of(f->delivered, f->last_delivery, z->now);
-    row->floor = position_row_of(f->floor, f->last_ack, z->now);
+    row->delivered = make_position_row(f->delivered, f->last_delivery, z->now);
+    row->floor = make_position_row(f->floor, f->last_ack, z->now);
     row->ack_pending = (double)f->ack_pending;
     row->redelivered = (double)f->redelivered;
     row->waiting = (double)f->waiting;
@@ -180,7 +180,7 @@ static bool fill_consumer(const struct jsz *z, const struct copied_consumer *c, 
 }
 
 /* Fills the row, except for its consumers and its account's name. */
-static bool fill_stream(const struct jsz *z, const struct copied_stream *s, struct stream_row *row)
+static bool fill_stream_row(const struct jsz *z, const struct copied_stream *s, struct stream_row *row)
 {
     const struct js_stream_figures *f = &s->figures;
     *row = (struct stream_row){0};
@@ -205,14 +205,14 @@ static bool fill_stream(const struct jsz *z, const struct copied_stream *s, stru
     return true;
 }
 
-static bool fill_consumers(const struct jsz *z, const struct copied_stream *s, size_t count,
-                           struct stream_row *row)
+static bool fill_consumer_rows(const struct jsz *z, const struct copied_stream *s, size_t count,
+                               struct stream_row *row)
 {
     struct consumer_row *rows = count > 0 ? arena_array(z->arena, count, sizeof *rows) : NULL;
     bool ok = count == 0 || rows != NULL;
     const struct copied_consumer *c = s->consumers;
     for (size_t i = 0; ok && i < count; i++, c = c->next)
-        ok = fill_consumer(z, c, &rows[i]);
+        ok = fill_consumer_row(z, c, &rows[i]);
     row->consumers = (struct codec_json_array){.items = rows, .count = count};
     return ok;
 }
@@ -225,7 +225,7 @@ static int by_name(const void *x, const void *y)
     return c != 0 ? c : slice_cmp(a->name, b->name);
 }
 
-/* The order makes every scrape choose the same streams. Returns NULL on allocation failure. */
+/* Sorts by name, so that the row limit always omits the same streams. Returns NULL on allocation failure. */
 static const struct copied_stream **sort_streams(const struct metrics_collector *c, size_t *count)
 {
     size_t total = 0;
@@ -245,7 +245,7 @@ static const struct copied_stream **sort_streams(const struct metrics_collector 
     return all;
 }
 
-/* Takes up to `count` from *room, and adds the rest to *omitted. Returns how many it has taken. */
+/* Returns how many of `count` rows fit into *room, and subtracts them from it. Adds the rest to *omitted. */
 static size_t take_rows_within_limit(size_t count, size_t *room, size_t *omitted)
 {
     const size_t taken = count < *room ? count : *room;
@@ -261,7 +261,7 @@ bool metrics_choose_rows(struct metrics_collector *c, struct metrics_rows *out)
     const struct copied_stream **all = sort_streams(c, &count);
     *out = (struct metrics_rows){.count = count < METRICS_ROWS ? count : METRICS_ROWS};
     out->omitted_streams = count - out->count;
-    /* Streams beyond the limit are read into one extra row, so that the counts for alerts include them. */
+    /* Streams beyond the limit share one spare row, so that the problem counts still include them. */
     out->streams = arena_array(z->arena, out->count + 1, sizeof *out->streams);
     if (all == NULL || out->streams == NULL)
         return false;
@@ -269,8 +269,8 @@ bool metrics_choose_rows(struct metrics_collector *c, struct metrics_rows *out)
         struct stream_row *r = &out->streams[i < out->count ? i : out->count];
         if (i == out->count)
             consumers = sources = 0;
-        if (!fill_stream(z, all[i], r) ||
-            !fill_consumers(
+        if (!fill_stream_row(z, all[i], r) ||
+            !fill_consumer_rows(
                 z, all[i],
                 take_rows_within_limit(all[i]->consumer_count, &consumers, &out->omitted_consumers), r))
             return false;

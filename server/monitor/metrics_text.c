@@ -71,7 +71,7 @@ void metrics_end_sample(const struct metrics *m, double value)
         struct codec_json_writer number = codec_json_writer_on(out);
         codec_json_int(&number, (int64_t)value);
     } else if (value >= 1e-4 && value < 1e6 && (double)ns / 1e9 == value) {
-        /* This gives the same text as float_text, which finds it only by trial. */
+        /* A fast path: float_text gives the same text, but tries several precisions. */
         size_t len = (size_t)snprintf(text, sizeof text, "%lld.%09lld", ns / 1000000000, ns % 1000000000);
         while (text[len - 1] == '0')
             len--;

@@ -2,7 +2,7 @@
 #include "base/path.h"
 #include "server/monitor/view_request.h"
 
-/* The word __TIME__ keeps ccache out of its direct mode, which misses a change of an embedded file. */
+/* Mentioning __TIME__ here disables ccache's direct mode, which would miss changes of an #embed file. */
 static const uint8_t dashboard[] = {
 #embed "dashboard.html"
 };

@@ -221,7 +221,7 @@ static void on_timer(void *ctx)
 {
     struct monitor *m = ctx;
     bool serves = healthz_ok(m);
-    /* The log has no timer of its own, so the scan makes it report its repeated lines. */
+    /* The log has no timer, so this timer also flushes its counts of repeated lines. */
     (void)log_report_repeats(m->config.host->log, false);
     arm_scan_timer(m, serves ? INT64_MAX : 0);
     if (serves)

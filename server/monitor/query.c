@@ -90,7 +90,7 @@ slice query_find_unknown_flag(const struct query *q, bool (*is_known)(slice name
         const slice key = cut(&value, '=');
         uint8_t text[64];
         size_t len;
-        /* A cache buster such as v=1 is not an option. The Go server's boolean options contain a hyphen. */
+        /* Ignore cache busters such as v=1: those with a one-character value and no hyphen in their name. */
         if (bool_of(value) <= 0 || (value.len == 1 && memchr(slice_ptr(key), '-', key.len) == NULL))
             continue;
         if (key.len > sizeof text || !url_unescape(key, true, text, &len) || !is_known(slice_make(text, len)))

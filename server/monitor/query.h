@@ -24,8 +24,8 @@ slice query_string(struct query *q, const char *name);
 bool query_bool(struct query *q, const char *name);
 int64_t query_int(struct query *q, const char *name);
 uint64_t query_uint(struct query *q, const char *name);
-/* Returns the name, as it was written, of a parameter that is true and that `is_known` does not accept, or an
- * empty slice. `is_known` gets the decoded name. */
+/* Returns the undecoded name of a parameter that is set to true and that `is_known` rejects, or an empty
+ * slice. `is_known` gets the decoded name. */
 slice query_find_unknown_flag(const struct query *q, bool (*is_known)(slice name));
 /* Reads the parameter `subs`. If it is "detail" in any letter case, sets *detail and returns false. Otherwise
  * returns it as a boolean. */

@@ -28,7 +28,7 @@ struct stepper {
     bool ended; /* the loop is ending, so items run to completion at once */
 };
 
-/* Queues an item. If the loop is ending, it completes before this returns. */
+/* Queues a work item. If the loop is stopping, the item is completed before this returns. */
 void stepper_add(struct stepper *p, struct work *w);
 /* Like stepper_add, but starts the item at the monotonic time `at`, or earlier if the loop ends. */
 void stepper_add_at(struct stepper *p, struct work *w, int64_t at);

@@ -346,7 +346,7 @@ static void start_round(struct surveyor *s)
         start_querying(s);
 }
 
-bool survey_has_restricted_data(const struct survey *s, const struct monitor *m)
+bool survey_has_data_now_forbidden(const struct survey *s, const struct monitor *m)
 {
     const struct options *o = client_settings(m->config.host)->owner;
     return (monitor_is_local_only(m) && !s->local_only) || (o->http_password.len == 0 && !s->is_public);
@@ -359,7 +359,7 @@ void surveyor_get(struct surveyor *s, struct survey_waiter *w)
         return;
     }
     if (s->last != NULL && (s->last->local_only != monitor_is_local_only(s->monitor) ||
-                            survey_has_restricted_data(s->last, s->monitor)))
+                            survey_has_data_now_forbidden(s->last, s->monitor)))
         drop_last_survey(s);
     bool due = s->last == NULL || s->loop->now >= s->renew_at;
     if (s->last != NULL) {

@@ -134,7 +134,7 @@ struct survey_server {
     char peer[9];   /* its Raft ID */
     bool member;    /* The server is a member of the meta group. */
     bool jetstream; /* The server runs JetStream in this domain, perhaps without being a member yet. */
-    /* The queried server's monitoring port may have a password, while this server's port has none. */
+    /* The surveyed server may require a monitoring password and the local one does not, so hide its data. */
     bool is_guarded;
     /* The survey has sent its requests to this server. */
     bool queried;
@@ -174,8 +174,9 @@ struct survey {
 const char *survey_state_name(enum survey_state state);
 /* Returns the state that the problem gives an item, or SURVEY_OK. */
 enum survey_state survey_state_of(enum problem);
-/* Returns whether `s` has data of other servers that the monitoring port may not show any more. */
-bool survey_has_restricted_data(const struct survey *s, const struct monitor *m);
+/* Returns whether `s` has data of other servers that the monitoring port may no longer show after a reload.
+ */
+bool survey_has_data_now_forbidden(const struct survey *s, const struct monitor *m);
 /* [any] Releases a reference to the survey. NULL is allowed. */
 void survey_drop(struct survey *s);
 

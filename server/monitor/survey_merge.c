@@ -42,7 +42,7 @@ struct evidence {
     bool by_leader;
 };
 
-/* What the leader of one stream has reported about the dead letters of consumers. */
+/* The dead letter counts, by consumer, that one stream's leader has reported. */
 struct letter_count {
     struct letter_count *next;
     slice account;
@@ -436,7 +436,7 @@ static void take_stream_report(struct survey *s, struct survey_item *item, const
                                  LOG_SLICE(slice_first(r->state.tier.problem, FINDING_DETAIL_MAX))));
 }
 
-static void collect_reported_dead_letter_counts(struct merger *m, const struct evidence *e)
+static void collect_dead_letter_counts(struct merger *m, const struct evidence *e)
 {
     const struct codec_json_array *rows = &e->report->stream->letter_counts;
     struct letter_count *c = e->by_leader && rows->count > 0 ? arena_alloc(m->scratch, sizeof *c) : NULL;
@@ -460,7 +460,7 @@ static void add_stream(struct merger *m, const struct evidence *e)
     if (e->report == NULL)
         return;
     take_stream_report(m->survey, item, e);
-    collect_reported_dead_letter_counts(m, e);
+    collect_dead_letter_counts(m, e);
     m->account->numbers[SURVEY_MESSAGES] += item->numbers[SURVEY_MESSAGES];
     /* Every replica counts against the account's limit. */
     m->account->numbers[slice_eq_str(config.storage, "memory") ? SURVEY_MEMORY : SURVEY_STORAGE] +=
@@ -606,7 +606,7 @@ static int compare_consumer(const void *key, const void *item)
     return by_name(key, &(struct sighting){.name = {i->account, i->stream, i->name}});
 }
 
-/* A consumer's count stays unknown unless every stream that stores its dead letters has reported. */
+/* A consumer's number of dead letters stays unknown unless every stream that stores them has reported. */
 static void add_dead_letter_counts_to_consumers(const struct merger *m)
 {
     struct sum {

@@ -1,10 +1,10 @@
 /* survey_problems.h: the problems of the whole cluster, for /clusterz and the dashboard's banner.
  *
- * Each server names its own problems in its reply to the health check. Merging adds only what no server can
- * report: a server that is offline or does not reply, the streams and consumers that lack that server, and
- * what the replies of a Go server show. All of them are rows of base/problem.h.
+ * Each server lists its own problems in its health check reply. The merge adds those that no server can
+ * report: a server that is offline or silent, the streams and consumers that miss it, and the problems
+ * derived from a Go server's replies. base/problem.h defines all of them.
  *
- * [job] The job that merges a survey adds problems. Afterwards any thread may write them. */
+ * The pool job that merges the replies adds the problems. Afterwards any thread may format them. */
 #ifndef SERVER_MONITOR_SURVEY_PROBLEMS_H
 #define SERVER_MONITOR_SURVEY_PROBLEMS_H
 
@@ -24,10 +24,9 @@ void survey_add_reported(struct survey *, const struct survey_server *, const st
  * consumer according to its problems. */
 void survey_finish_problems(struct survey *);
 
-/* Writes an array of objects, errors before warnings before notes. Each has "severity", "name" and "text",
- * and a row of the table also its "advice". One about a server names it in "server"; one about
- * streams, consumers or accounts has the "list" and the "state" that select them in /clusterz, and the first
- * "detail". */
+/* Writes an array of problems, ordered by severity. Each has "severity", "name" and "text", and "advice" if
+ * base/problem.h defines it. A server's problem has "server". A problem of streams, consumers or accounts has
+ * the /clusterz parameters "list" and "state" that select them, and the first one's "detail". */
 void survey_write_problems(struct codec_json_writer *w, const struct survey *s);
 
 #endif

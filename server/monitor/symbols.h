@@ -16,7 +16,7 @@ struct symbol {
     uint64_t begins;
 };
 
-/* Loads the symbol table; without one, only libraries are resolved. */
+/* Loads the program's symbol table. If it has none, only addresses in shared libraries are resolved. */
 struct symbols *symbols_new(void);
 /* Frees the table. NULL is allowed. */
 void symbols_free(struct symbols *s);

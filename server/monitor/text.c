@@ -34,7 +34,7 @@ void text_init(struct text *t)
 void text_reserve(struct text *t, size_t more)
 {
     if (codec_out_ok(&t->out) && more > t->out.cap - t->out.len)
-        (void)grow(&t->out, t->out.len + more); /* After a failure the text grows as it is written. */
+        (void)grow(&t->out, t->out.len + more); /* On failure the buffer just grows later, as needed. */
 }
 
 void text_free(struct text *t)

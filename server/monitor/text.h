@@ -17,7 +17,7 @@ struct text {
 
 /* Initializes an empty text. */
 void text_init(struct text *t);
-/* Makes room for so many more bytes, if there is memory for them. */
+/* Reserves room for `more` further bytes. An allocation failure is ignored. */
 void text_reserve(struct text *t, size_t more);
 /* Frees the buffer. It may also be called after text_body. */
 void text_free(struct text *t);

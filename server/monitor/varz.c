@@ -292,8 +292,9 @@ static void put_algorithms(struct codec_json_writer *w, const char *key, unsigne
     codec_json_array_end(w);
 }
 
-/* Returns the set of algorithms of the server's and the operators' keys, including Ed25519's old name. */
-static unsigned key_algorithms(const struct opt_operator *o)
+/* Returns the set of algorithms of the server's and the operators' keys. The set always has the bit for the
+ * old JWT header "ed25519". */
+static unsigned collect_key_algorithm_set(const struct opt_operator *o)
 {
     unsigned set = JWT_OLD_HEADER;
     for (size_t i = 0; i < o->trusted_count; i++)
@@ -322,7 +323,7 @@ static void put_config(struct view_request *a, const struct options *o)
     options_put_labels(o, w);
     if (o->algorithms.count > 0)
         put_algorithms(w, "allowed_algorithms", ~o->refused_algorithms);
-    put_algorithms(w, "key_algorithms", key_algorithms(&o->operator));
+    put_algorithms(w, "key_algorithms", collect_key_algorithm_set(&o->operator));
     const struct account *system = accounts_system(accounts_now(&a->monitor->config.host->accounts));
     put_string_if(w, "system_account", system != NULL ? system->name : SLICE_EMPTY);
     uint64_t refusals = trust_refusals(accounts_trust(accounts_now(&a->monitor->config.host->accounts)));

@@ -22,7 +22,7 @@ struct ocsp_cache_counts {
     int64_t size, hits, misses, revoked, good, unknown;
 };
 
-/* Creates a cache that is off. */
+/* Creates a cache, which is disabled at first. */
 struct ocsp_cache *ocsp_cache_new(struct env *env, struct log *log);
 /* Frees the cache without saving it. NULL is allowed. */
 void ocsp_cache_free(struct ocsp_cache *c);

@@ -78,8 +78,8 @@ static bool accepts_with_warning(const struct peers *p, const struct chain_link 
 }
 
 /* Logs that no responder has replied, and returns whether the rules accept the certificate anyway. */
-static bool may_accept_after_failed_ocsp_query(const struct peers *p, const struct chain_link *l,
-                                               const char *why, bool revoked)
+static bool may_accept_without_response(const struct peers *p, const struct chain_link *l, const char *why,
+                                        bool revoked)
 {
     struct log *log = p->ocsp->log;
     log_wrn(log, "Attempt to obtain OCSP response from CA responder for [%s] failed: %s", l->name, why);
@@ -107,7 +107,7 @@ static enum ask_rc fetch_response(const struct peers *p, const struct chain_link
     slice der = ocsp_query(o, &q, err, sizeof err);
     if (der.ptr == NULL) {
         snprintf(why, size, "Failed OCSP response fetch");
-        return may_accept_after_failed_ocsp_query(p, l, err, revoked) ? ASK_PASSES : ASK_REFUSED;
+        return may_accept_without_response(p, l, err, revoked) ? ASK_PASSES : ASK_REFUSED;
     }
     enum ocsp_rc rc = ocsp_read(der, l->cert, l->issuer, out, err);
     if (rc == OCSP_UNDELEGATED) {

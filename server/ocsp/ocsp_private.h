@@ -45,8 +45,8 @@ struct ocsp_query {
     bool (*accepts)(void *ctx, slice response, char why[HTTP_ERROR_MAX]);
     void *ctx;
 };
-/* [job or control thread] Blocks until a responder replies. Returns the DER response, which the
- * caller frees, or a slice with a NULL pointer and a message in `err`. */
+/* [pool job or control thread] Blocks until a responder replies. Returns the DER response, which the caller
+ * frees, or a slice with a NULL pointer and a message in `err`. */
 slice ocsp_query(struct ocsp *o, const struct ocsp_query *ask, char *err, size_t err_size);
 
 /* ocsp_staple.c: obtains the status of the first certificate of `t`, and schedules its renewal. *out gets a
@@ -61,8 +61,9 @@ void staples_free(struct ocsp *o);
 /* [first loop] Sets the timer for the next renewal. */
 void staples_arm(struct ocsp *o);
 
-/* ocsp_peers.c: fills `out` with a verifier of peer certificates, which the TLS context frees. With
- * `staples`, for routes and gateways, a dialled peer must send a staple and `rules` is ignored. */
+/* ocsp_peers.c: fills `out` with a verifier of peer certificates, which the TLS context frees. If `staples`
+ * is set (routes and gateways), an outbound connection's peer must staple a response, and `rules` is ignored.
+ */
 void peer_verifier_new(struct ocsp *o, enum tls_purpose purpose, const struct opt_ocsp_peer *rules,
                        bool staples, struct net_tls_judge *out);
 

@@ -145,7 +145,7 @@ static int64_t unix_now(const struct staple_watch *w)
 
 /* Returns whether the response is valid now. The responder's clock may be ahead, but an expired response is
  * never stapled. */
-static bool is_current(const struct staple_watch *w, const struct ocsp_response *a)
+static bool is_response_valid_now(const struct staple_watch *w, const struct ocsp_response *a)
 {
     const int64_t now = unix_now(w), skew = w->owner->skew_s;
     return (a->until == 0 || a->until >= now) && a->since <= now + skew;
@@ -158,7 +158,7 @@ static bool load_saved_response(struct staple_watch *w)
     ssize_t n = fd < 0 ? 0 : read(fd, der, OCSP_RESPONSE_MAX);
     slice answer = slice_make(der, n > 0 ? (size_t)n : 0);
     bool ok = n > 0 && ocsp_read(answer, w->cert, w->issuer, &w->answer, w->err) == OCSP_OK &&
-              is_current(w, &w->answer) && net_staple_set(w->staple, answer);
+              is_response_valid_now(w, &w->answer) && net_staple_set(w->staple, answer);
     if (fd >= 0)
         close(fd);
     free(der);
@@ -185,7 +185,7 @@ static bool save_response(struct staple_watch *w, slice answer)
 
 struct candidate {
     const struct staple_watch *watch;
-    struct ocsp_response response; /* the result */
+    struct ocsp_response response; /* set by can_be_stapled */
 };
 
 static bool can_be_stapled(void *ctx, slice der, char why[HTTP_ERROR_MAX])
@@ -197,7 +197,7 @@ static bool can_be_stapled(void *ctx, slice der, char why[HTTP_ERROR_MAX])
         snprintf(why, HTTP_ERROR_MAX, "failed to get remote status: %s", fault);
         return false;
     }
-    if (is_current(w, &c->response))
+    if (is_response_valid_now(w, &c->response))
         return true;
     const bool past = c->response.since <= unix_now(w);
     time_text(duration_times(NS_PER_SECOND, past ? c->response.until : c->response.since), time);

@@ -19,8 +19,8 @@
 #include "base/log.h"
 #include "net/loop.h"
 
-/* Creates the service. The first loop calls `keys_changed` if the
- * first fetch after a reload returns keys that differ from those kept across the reload. */
+/* Creates the service. After a reload it fetches the keys again, and if they have changed, the first loop
+ * calls `keys_changed`. */
 struct oidc_key_source *oidc_service_new(struct env *env, struct log *log, void (*keys_changed)(void *ctx),
                                          void *ctx);
 /* Frees the service after the loops have ended. NULL is allowed. */

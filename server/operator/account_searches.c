@@ -71,7 +71,7 @@ static void run_load(struct jwt_account_task *task, struct jwt_account_work *w)
     bool may_use = q->jwt != NULL && q->resolver == resolver_kind(w->resolver);
     if (resolver_has(w->resolver, account)) {
         q->found = jwt_account_set_refresh(w->set, w->resolver, account, w->now, why);
-    } else if (may_use && resolver_why_superseded(w->resolver, q->jwt) == NULL &&
+    } else if (may_use && resolver_check_not_superseded(w->resolver, q->jwt) == NULL &&
                jwt_account_set_put(w->set, q->jwt, w->now) == NULL) {
         jwt_account_set_load_exporters(w->set, w->resolver, account, w->now);
         q->found = true;

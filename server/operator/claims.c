@@ -225,9 +225,9 @@ static void run_sync(struct jwt_account_task *task, struct jwt_account_work *w)
         resolver_hash(w->resolver, s->hash);
 }
 
-/* A queue group prefers members in its own cluster, which may all have missed the same push. So the request
- * also goes to one other cluster or to the hub. */
-static void send_to_other_cluster(struct claims *c, slice reply, slice hash)
+/* A queue group prefers members in the local cluster, which may all have missed the same JWT update. So the
+ * PACK request is also sent to one random other cluster or hub. */
+static void request_jwts_from_other_cluster(struct claims *c, slice reply, slice hash)
 {
     struct delivery_frame to = {.groups = &SLICE_LIT(CLAIMS_PACK_QUEUE), .group_count = 1};
     struct message m = {.subject = SLICE_LIT(CLAIMS_PACK_SUBJECT), .reply = reply, .data = hash};
@@ -251,7 +251,7 @@ static void send_to_other_cluster(struct claims *c, slice reply, slice hash)
 
 /* Publishes a PACK request with the hash of this resolver's JWTs. A server whose hash differs replies with
  * its JWTs and deletions. */
-static void send_sync(struct jwt_account_task *task)
+static void request_jwts_from_other_servers(struct jwt_account_task *task)
 {
     struct sync *s = (struct sync *)task;
     struct claims *c = s->claims;
@@ -260,7 +260,7 @@ static void send_sync(struct jwt_account_task *task)
     if (s->ready && c->account != NULL) {
         const slice hash = slice_make(s->hash, sizeof s->hash);
         claims_send(c, SLICE_LIT(CLAIMS_PACK_SUBJECT), slice_str(reply), hash, NULL);
-        send_to_other_cluster(c, slice_str(reply), hash);
+        request_jwts_from_other_cluster(c, slice_str(reply), hash);
     }
     free(s);
 }
@@ -272,7 +272,7 @@ static void on_sync(void *ctx)
     int64_t wait = c->resolver.interval_ns > 0 ? c->resolver.interval_ns : 60 * NS_PER_SECOND;
     c->sync_retry = 4 * c->sync_retry < wait ? 4 * c->sync_retry : 0;
     wait = c->sync_retry > 0 ? c->sync_retry : wait;
-    *s = (struct sync){.task = {.run = run_sync, .done = send_sync}, .claims = c};
+    *s = (struct sync){.task = {.run = run_sync, .done = request_jwts_from_other_servers}, .claims = c};
     if (!jwt_accounts_submit(c->jwt_accounts, &s->task))
         free(s);
     net_arm(c->loop, &c->sync, c->loop->now + (wait < NS_PER_SECOND / 10 ? NS_PER_SECOND / 10 : wait),
@@ -321,8 +321,8 @@ struct claims *claims_new(struct client_host *host, struct server_info *info,
     return c;
 }
 
-/* Keeps exactly the subscriptions that this kind of resolver needs. Returns false if a subject is invalid. */
-static bool subscribe(struct claims *c)
+/* Updates the subscriptions to those that the resolver's type needs. Returns false for a bad subject. */
+static bool update_subscriptions(struct claims *c)
 {
     enum { ALL = 1, FOLDER = 2, FULL = 4 };
     char inbox[CLAIMS_INBOX_MAX + 1];
@@ -383,7 +383,7 @@ static void apply_resolver(struct claims *c)
     jwt_accounts_searches(c->jwt_accounts)->source = url || claims_has_directory(c) ? &c->source : NULL;
     if (c->account == NULL)
         return;
-    if (!subscribe(c))
+    if (!update_subscriptions(c))
         log_err(c->host->log, "out of memory: requests about accounts get no reply");
     if (new_kind && has_dir)
         log_inf(c->host->log, "Managing %s jwt in exclusive directory %.*s", full ? "all" : "some",

@@ -100,8 +100,8 @@ static void on_empty_reply(struct claims_lookup *l)
     pending_arm(&l->pending, loop, loop->now + STRAGGLERS_NS, on_timeout);
 }
 
-/* Handles a reply, whose subject ends in an account or CLAIMS_PACK_INBOX. A JWT is
- * processed even if no lookup waits for it, because a second server may have a newer one than the first. */
+/* Handles a reply, whose subject ends in an account ID or CLAIMS_PACK_INBOX. A JWT is processed even if its
+ * lookup has ended, because a later reply may carry a newer JWT than the first. */
 void claims_on_reply(struct claims *c, const struct internal_msg *reply)
 {
     slice id = slice_from(reply->subject, strlen(c->inbox));

@@ -1,7 +1,7 @@
 /* claims_private.h: the state of claims.h. Private to this directory.
  *
  *    claims.c         receives requests and sends replies, on the first loop
- *    claims_update.c  executes a request, in a job
+ *    claims_update.c  executes a request, in a pool job
  *    claims_lookup.c  fetches JWTs from other servers or an account server
  *    claims_refresh.c requests the updates and deletions that a cache has missed */
 #ifndef SERVER_CLAIMS_PRIVATE_H
@@ -28,8 +28,8 @@ enum { CLAIMS_SUBS = 8, CLAIMS_INBOX_MAX = 48 };
 #define CLAIMS_PACK_SUBJECT "$SYS.REQ.CLAIMS.PACK"
 #define CLAIMS_PACK_QUEUE   "responder"
 #define CLAIMS_PACK_INBOX   "PACK" /* The last token of the reply subject of a PACK request. */
-/* A lookup with this payload also accepts the line -ACCOUNT|REQUEST of a deleted account as its reply. The Go
- * server ignores the payload. */
+/* With this payload, a lookup of a deleted account gets the reply "-<account>|<JWT of the delete request>".
+ * The Go server ignores the payload. */
 #define CLAIMS_WANTS_DELETION "-"
 
 struct claims {

@@ -1,7 +1,7 @@
 /* Catches up on what a directory resolver missed while its server was down or cut off.
  *
- * A round first checks that a full resolver can be reached. A cache then requests the JWT or deletion of
- * every loaded account, REFRESH_BATCH at a time; a full resolver gets those by its own synchronization. */
+ * Each refresh first checks that a `full` resolver is reachable. A `cache` resolver then requests the JWT or
+ * deletion of every loaded account, REFRESH_BATCH at a time. A `full` resolver uses PACK requests instead. */
 #include "server/operator/claims_private.h"
 
 /* The delay of the first round. It doubles while no server receives the request. */

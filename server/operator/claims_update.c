@@ -89,7 +89,7 @@ static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt
     check_jwt(&check, t);
     if (c->account.len > 0 && !slice_eq(c->account, t->subject)) {
         set_status(c, c->account, say->error, "subject does not match jwt content");
-    } else if (!trust_valid_key_has_signed(w->set->trust, t, w->now)) {
+    } else if (!trust_valid_operator_has_signed(w->set->trust, t, w->now)) {
         set_status(c, t->subject, say->error, UNTRUSTED);
     } else if (say->skipped != NULL && jwt_account_set_find(w->set, t->subject) == NULL &&
                !(is_dir_resolver(w) && resolver_has(w->resolver, t->subject))) {
@@ -160,7 +160,7 @@ static const char *delete_request_error(const struct claims *c, const struct jwt
         return "delete must be enabled in server config";
     if (!slice_eq(t->issuer, t->subject))
         return "not self signed";
-    if (!trust_valid_key_has_signed(w->set->trust, t, w->now))
+    if (!trust_valid_operator_has_signed(w->set->trust, t, w->now))
         return "not trusted";
     if (t->not_before > w->now)
         return "delete claim is not yet valid";
@@ -274,7 +274,7 @@ static bool names(const struct delete_request *r, slice account)
     return false;
 }
 
-/* Applies another server's deletion. The request may have expired since it was executed there. */
+/* Applies an account deletion from another server, even if the delete request has expired since. */
 static void apply_account_deletion_from_peer(struct claims_call *c, struct jwt_account_work *w, slice account,
                                              slice text)
 {
@@ -300,7 +300,7 @@ static void apply_account_deletion_from_peer(struct claims_call *c, struct jwt_a
 /* ---- lookup, pack and list requests ---- */
 
 /* Unless `text` is NULL, appends the prefix and ACCOUNT|TEXT, and frees `text`. Returns whether it did. */
-static bool put_line(struct claims_call *c, slice prefix, slice account, uint8_t *text, size_t len)
+static bool append_pack_line(struct claims_call *c, slice prefix, slice account, uint8_t *text, size_t len)
 {
     const uint32_t all = (uint32_t)(prefix.len + account.len + 1 + len);
     const slice parts[] = {slice_make(&all, sizeof all), prefix, account, SLICE_LIT("|"),
@@ -315,12 +315,12 @@ static bool put_line(struct claims_call *c, slice prefix, slice account, uint8_t
 static bool append_account_deletion_line(struct claims_call *c, const struct resolver *r, slice account)
 {
     size_t len = 0;
-    uint8_t *text = resolver_delete_request_of(r, account, &len);
-    return put_line(c, SLICE_LIT("-"), account, text, len);
+    uint8_t *text = resolver_read_delete_request(r, account, &len);
+    return append_pack_line(c, SLICE_LIT("-"), account, text, len);
 }
 
-/* Each deleted account's line repeats the whole delete request. So a PACK reply has at most DELETED_BYTES_MAX
- * bytes of such lines, and the first account varies with the time. */
+/* Each deleted account's line repeats the whole delete request, so a PACK reply limits these lines to this
+ * many bytes. Each reply starts at a random account, so that all deletions are sent eventually. */
 #define DELETED_BYTES_MAX ((size_t)16 << 20)
 
 struct packing {
@@ -334,7 +334,7 @@ static void count_deletion(void *ctx, slice)
     ((struct packing *)ctx)->end++;
 }
 
-static void add_deletion_to_pack_reply(void *ctx, slice account)
+static void add_deleted_account_to_reply(void *ctx, slice account)
 {
     struct packing *p = ctx;
     if (p->seen >= p->first && p->seen < p->end && p->call->texts.len < DELETED_BYTES_MAX &&
@@ -343,7 +343,7 @@ static void add_deletion_to_pack_reply(void *ctx, slice account)
     p->seen++;
 }
 
-static void add_deletions_to_pack_reply(struct claims_call *c, const struct jwt_account_work *w)
+static void add_deleted_accounts_to_reply(struct claims_call *c, const struct jwt_account_work *w)
 {
     struct packing all = {.call = c, .resolver = w->resolver};
     resolver_each_deleted(w->resolver, count_deletion, &all);
@@ -351,8 +351,8 @@ static void add_deletions_to_pack_reply(struct claims_call *c, const struct jwt_
         return;
     struct packing before = all;
     all.first = before.end = hash_bytes(slice_make(&w->now, sizeof w->now), 0) % all.end;
-    resolver_each_deleted(w->resolver, add_deletion_to_pack_reply, &all);
-    resolver_each_deleted(w->resolver, add_deletion_to_pack_reply, &before);
+    resolver_each_deleted(w->resolver, add_deleted_account_to_reply, &all);
+    resolver_each_deleted(w->resolver, add_deleted_account_to_reply, &before);
 }
 
 static void run_lookup(struct claims_call *c, struct jwt_account_work *w)
@@ -365,11 +365,11 @@ static void run_lookup(struct claims_call *c, struct jwt_account_work *w)
         !append_account_deletion_line(c, w->resolver, c->account))
         claims_put_text(c, slice_make(text, len));
     free(text);
-    /* A cache resolver looks up the system account in each refresh. That reply lists all deletions, including
-     * those of accounts that the cache has not loaded. */
+    /* The reply to a lookup of the system account also lists all deleted accounts. A cache resolver sends
+     * that lookup in each refresh, and thus learns of deleted accounts that it has not loaded. */
     if (slice_eq_str(c->data, CLAIMS_WANTS_DELETION) &&
         slice_eq(c->account, settings_options(client_settings(c->claims->host))->system_account))
-        add_deletions_to_pack_reply(c, w);
+        add_deleted_accounts_to_reply(c, w);
 }
 
 static void run_pack(struct claims_call *c, struct jwt_account_work *w)
@@ -378,11 +378,11 @@ static void run_pack(struct claims_call *c, struct jwt_account_work *w)
     resolver_hash(w->resolver, hash);
     bool same = c->data.len == sizeof hash && memcmp(c->data.ptr, hash, sizeof hash) == 0;
     if (!same)
-        add_deletions_to_pack_reply(c, w);
+        add_deleted_accounts_to_reply(c, w);
     for (size_t i = 0; !same && i < resolver_count(w->resolver); i++) {
         size_t len = 0;
         uint8_t *text = resolver_text(w->resolver, resolver_at(w->resolver, i), &len);
-        put_line(c, SLICE_EMPTY, resolver_at(w->resolver, i), text, len);
+        append_pack_line(c, SLICE_EMPTY, resolver_at(w->resolver, i), text, len);
     }
     claims_put_text(c, SLICE_EMPTY);
 }
@@ -401,13 +401,13 @@ static void run_list(struct claims_call *c, struct jwt_account_work *w)
 static struct jwt *keep_newest(const struct jwt_account_work *w, slice text, struct jwt *t,
                                char err[JWT_ERROR_MAX])
 {
-    const char *why = !trust_valid_key_has_signed(w->set->trust, t, w->now)
+    const char *why = !trust_valid_operator_has_signed(w->set->trust, t, w->now)
                           ? UNTRUSTED
                           : resolver_save(w->resolver, text, t, true, w->now);
     struct jwt *newest = NULL;
     if (why != NULL)
         snprintf(err, JWT_ERROR_MAX, "%s", why);
-    else if (resolver_keeps(w->resolver, t))
+    else if (resolver_has_same_jwt(w->resolver, t))
         return t;
     else
         newest = resolver_load(w->resolver, t->subject, w->now, err);
@@ -419,7 +419,7 @@ static struct jwt *keep_newest(const struct jwt_account_work *w, slice text, str
 static bool is_outdated(const struct jwt_account_work *w, const struct jwt *t)
 {
     const struct jwt *loaded = jwt_account_set_find(w->set, t->subject);
-    if (!resolver_keeps(w->resolver, t) && resolver_why_superseded(w->resolver, t) != NULL)
+    if (!resolver_has_same_jwt(w->resolver, t) && resolver_check_not_superseded(w->resolver, t) != NULL)
         return true;
     return resolver_kind(w->resolver) == OPT_RESOLVER_CACHE && loaded != NULL &&
            (loaded->issued > t->issued || memcmp(loaded->hash, t->hash, sizeof t->hash) == 0);
@@ -449,8 +449,8 @@ static void take_reply(struct claims_call *c, struct jwt_account_work *w, slice 
     jwt_unref(t);
 }
 
-/* The data is a JWT, or lines of ACCOUNT|JWT and -ACCOUNT|REQUEST. */
-static void run_peer_reply(struct claims_call *c, struct jwt_account_work *w)
+/* The data is a JWT, or has a line per account: ACCOUNT|JWT, or -ACCOUNT|REQUEST for a deleted one. */
+static void apply_jwts_from_peer_reply(struct claims_call *c, struct jwt_account_work *w)
 {
     /* A late answer must not add an account from a resolver that a reload has replaced. */
     slice rest = c->resolver == resolver_kind(w->resolver) ? c->data : SLICE_EMPTY;
@@ -472,9 +472,13 @@ void claims_run(struct jwt_account_task *task, struct jwt_account_work *w)
 {
     struct claims_call *c = (struct claims_call *)task;
     static void (*const run[])(struct claims_call *, struct jwt_account_work *) = {
-        [CLAIMS_UPDATE] = run_update,    [CLAIMS_UPDATE_ANY] = run_update, [CLAIMS_DELETE] = run_delete,
-        [CLAIMS_LIST] = run_list,        [CLAIMS_LOOKUP] = run_lookup,     [CLAIMS_PACK] = run_pack,
-        [CLAIMS_REPLY] = run_peer_reply,
+        [CLAIMS_UPDATE] = run_update,
+        [CLAIMS_UPDATE_ANY] = run_update,
+        [CLAIMS_DELETE] = run_delete,
+        [CLAIMS_LIST] = run_list,
+        [CLAIMS_LOOKUP] = run_lookup,
+        [CLAIMS_PACK] = run_pack,
+        [CLAIMS_REPLY] = apply_jwts_from_peer_reply,
     };
     if (w->resolver != NULL)
         run[c->tag](c, w);

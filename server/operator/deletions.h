@@ -3,7 +3,7 @@
  *
  *     REQUEST ACCOUNT:CUTOFF:SERIAL ACCOUNT:CUTOFF:SERIAL ...
  *
- * An even serial says that a push has restored the account since. The function is pure. */
+ * An even SERIAL means that the account's JWT was pushed again after the deletion. The function is pure. */
 #ifndef SERVER_DELETIONS_H
 #define SERVER_DELETIONS_H
 

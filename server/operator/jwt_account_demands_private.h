@@ -16,7 +16,7 @@ enum { JWT_ACCOUNT_DEMANDS_MAX = 16384 };
 
 struct jwt_account_demands;
 
-/* Creates a set that sends its load requests to `loader`. */
+/* Creates an empty set of accounts to load, which sends its requests to `loader`. */
 struct jwt_account_demands *jwt_account_demands_new(struct env *env, struct account_loader *loader);
 /* Sets the loop on which loads complete. While that is NULL, demands are ignored. */
 void jwt_account_demands_run_on(struct jwt_account_demands *d, struct net_loop *loop);

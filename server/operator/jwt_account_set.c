@@ -216,14 +216,14 @@ bool jwt_account_set_refresh(struct jwt_account_set *s, struct resolver *r, slic
                              char err[RESOLVER_ERROR_MAX])
 {
     const struct jwt *loaded = jwt_account_set_find(s, account);
-    return (loaded == NULL || !resolver_keeps(r, loaded)) &&
+    return (loaded == NULL || !resolver_has_same_jwt(r, loaded)) &&
            jwt_account_set_load(s, r, account, now, err) == NULL;
 }
 
 const char *jwt_account_set_load_again(struct jwt_account_set *s, struct resolver *r, struct jwt *was,
                                        int64_t now, char err[RESOLVER_ERROR_MAX])
 {
-    if (!resolver_keeps(r, was))
+    if (!resolver_has_same_jwt(r, was))
         return jwt_account_set_load(s, r, was->subject, now, err);
     const char *why = take(s, was, was->subject, now);
     if (why == NULL)

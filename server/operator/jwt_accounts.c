@@ -261,9 +261,10 @@ static void load_remotes(struct jwt_account_set *s, struct resolver *r, const st
     }
 }
 
-/* Loads the accounts of the running set into the new one, as far as the new resolver still has them, and logs
- * the others as removed. An account keeps its JWT if the resolver's is older. */
-static void keep_loaded(struct jwt_accounts *t, struct jwt_account_set *s, struct resolver *r, int64_t now)
+/* In a reload, loads the currently loaded accounts into the new set `s`, and logs as removed those that the
+ * new resolver lacks. An account keeps its JWT if the resolver's is older. */
+static void reload_accounts_into_new_set(struct jwt_accounts *t, struct jwt_account_set *s,
+                                         struct resolver *r, int64_t now)
 {
     char why[RESOLVER_ERROR_MAX];
     for (size_t i = 0; t->now != NULL && i < t->now->count; i++) {
@@ -371,7 +372,7 @@ bool jwt_accounts_prepare(struct jwt_accounts *t, const struct options *o, struc
         jwt_account_set_free(s);
         return false;
     }
-    keep_loaded(t, s, r, now);
+    reload_accounts_into_new_set(t, s, r, now);
     load_stored(t, s, r, o, now);
     load_remotes(s, r, o, now);
     reuse_unchanged_jwts(t->now, s);

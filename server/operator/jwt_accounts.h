@@ -77,8 +77,8 @@ bool jwt_accounts_submit(struct jwt_accounts *t, struct jwt_account_task *task);
 
 /* Logs the trusted operators and the invalid preloaded accounts at startup. `now` is in Unix seconds. */
 void jwt_accounts_log_operators(const struct options *o, struct log *log, int64_t now);
-/* Logs a warning for each operator whose JWT will expire, after which nobody can log in. It skips
- * the JWTs of `before`, which may be NULL. */
+/* Logs a warning for each operator JWT that has an expiry, because no user can log in afterwards. JWTs that
+ * the previous options `before` (or NULL) already had are skipped. */
 void jwt_accounts_warn_of_expiry(const struct options *o, const struct options *before, struct log *log);
 
 /* ---- building a table at startup or in a reload, on the control thread ---- */

@@ -19,7 +19,7 @@ enum { CACHE_LIMIT = 1000, NAME_MAX_FILE = NKEY_ID_MAX + 24, DELETIONS_FILE_MAX 
 #define DELETED  ".jwt.deleted"
 #define EXPIRED  ".jwt.expired"
 #define RESTORED ".jwt.restored"
-#define NEVER    INT64_MIN /* The issue time of a file that is not there. */
+#define NEVER    INT64_MIN /* The issue time reported for a missing JWT file. */
 
 struct kept {
     char account[NKEY_ID_MAX + 1];
@@ -149,8 +149,8 @@ static int read_file(struct disk *disk, const char *path, uint64_t most, uint8_t
 }
 
 /* Like read_file, but returns 0 with *text NULL if the file is missing or cannot hold a JWT. */
-static int read_account(const struct resolver *r, slice account, const char *suffix, uint8_t **text,
-                        size_t *len)
+static int read_account_file(const struct resolver *r, slice account, const char *suffix, uint8_t **text,
+                             size_t *len)
 {
     char path[DISK_PATH_MAX];
     *text = NULL;
@@ -169,7 +169,7 @@ static bool read_jwt_file_with_suffix(const struct resolver *r, slice account, c
     char err[JWT_ERROR_MAX] = "";
     uint8_t *text;
     size_t len = 0;
-    int rc = read_account(r, account, suffix, &text, &len);
+    int rc = read_account_file(r, account, suffix, &text, &len);
     *out = text == NULL ? NULL : jwt_read_generic(slice_make(text, len), err);
     free(text);
     return rc == 0 && strcmp(err, "out of memory") != 0;
@@ -186,8 +186,8 @@ static bool read_jwt(const struct resolver *r, slice account, struct jwt **out)
     return ok;
 }
 
-/* Sets *issued to the issue time of the JWT in the account's file. A delete request is not verified again, so
- * that it outlasts its signing key. Returns false if the file could not be read. */
+/* Sets *issued to the issue time of the JWT in the account's file, or to NEVER. A delete request's signer is
+ * not checked, so that a deletion outlasts its signing key. Returns false if the file could not be read. */
 static bool read_issue_time(const struct resolver *r, slice account, const char *suffix, int64_t *issued)
 {
     char path[DISK_PATH_MAX];
@@ -197,8 +197,9 @@ static bool read_issue_time(const struct resolver *r, slice account, const char 
     const bool is_absent = !is_dir_resolver(r) || !nkey_is_id(account, CODEC_NKEY_ACCOUNT) ||
                            disk_stat(r->disk, path, &st) == -ENOENT;
     const bool ok = is_absent || read_jwt_file_with_suffix(r, account, suffix, &t);
-    *issued = t != NULL && (!slice_eq(t->subject, account) || trust_key_has_signed(r->trust, t)) ? t->issued
-                                                                                                 : NEVER;
+    *issued = t != NULL && (!slice_eq(t->subject, account) || trust_operator_has_signed(r->trust, t))
+                  ? t->issued
+                  : NEVER;
     jwt_unref(t);
     return ok;
 }
@@ -237,7 +238,7 @@ static int write_file(struct resolver *r, slice name, const char *suffix, slice 
 
 /* ---- storing JWTs ---- */
 
-/* For a directory resolver. Returns false if the JWT's file could not be removed. */
+/* Removes a directory resolver's JWT file and its index entry. Returns false if the file remains. */
 static bool remove_jwt(struct resolver *r, struct kept *k)
 {
     if (remove_file(r, slice_str(k->account), LIVE) < 0)
@@ -260,8 +261,8 @@ static bool has_room(struct resolver *r)
     return remove_jwt(r, oldest);
 }
 
-/* If `text` was issued in the same second as the stored JWT, a pushed `text` wins. In a merge the greater
- * text wins instead, so that all servers agree. */
+/* Returns whether the stored JWT is kept instead of `text`, because it is trusted and newer. On equal issue
+ * times `text` wins, but with `merge` the bytewise greater one does, so that all servers agree. */
 static bool stored_jwt_wins(const struct resolver *r, const struct kept *k, slice text, int64_t issued,
                             bool merge)
 {
@@ -270,19 +271,19 @@ static bool stored_jwt_wins(const struct resolver *r, const struct kept *k, slic
     size_t len = 0;
     if (k->issued < issued || (k->issued == issued && !merge))
         return false;
-    if (read_account(r, slice_str(k->account), LIVE, &file, &len) < 0)
+    if (read_account_file(r, slice_str(k->account), LIVE, &file, &len) < 0)
         return true;
     const slice stored = k->text != NULL ? slice_make(k->text->bytes, k->text->len) : slice_make(file, len);
     struct jwt *t = jwt_read_generic(stored, err);
-    const bool wins =
-        t != NULL ? trust_key_has_signed(r->trust, t) && (k->issued > issued || slice_cmp(stored, text) > 0)
-                  : strcmp(err, "out of memory") == 0;
+    const bool wins = t != NULL ? trust_operator_has_signed(r->trust, t) &&
+                                      (k->issued > issued || slice_cmp(stored, text) > 0)
+                                : strcmp(err, "out of memory") == 0;
     jwt_unref(t);
     free(file);
     return wins;
 }
 
-const char *resolver_why_superseded(const struct resolver *r, const struct jwt *t)
+const char *resolver_check_not_superseded(const struct resolver *r, const struct jwt *t)
 {
     int64_t deleted, expired;
     if (!read_issue_time(r, t->subject, DELETED, &deleted) ||
@@ -293,7 +294,7 @@ const char *resolver_why_superseded(const struct resolver *r, const struct jwt *
                                                     : NULL;
 }
 
-bool resolver_keeps(const struct resolver *r, const struct jwt *t)
+bool resolver_has_same_jwt(const struct resolver *r, const struct jwt *t)
 {
     const struct kept *k = find(r, t->subject);
     return k != NULL && memcmp(k->hash, t->hash, sizeof k->hash) == 0;
@@ -319,11 +320,11 @@ static const char *save(struct resolver *r, slice text, struct jwt_text *kept, c
     if (!nkey_is_id(t->subject, CODEC_NKEY_ACCOUNT))
         return "invalid public key";
     const struct kept *k = find(r, t->subject);
-    if (resolver_keeps(r, t))
+    if (resolver_has_same_jwt(r, t))
         return NULL;
     const char *why = k != NULL && stored_jwt_wins(r, k, text, t->issued, merge)
                           ? RESOLVER_OLDER
-                          : resolver_why_superseded(r, t);
+                          : resolver_check_not_superseded(r, t);
     if (why != NULL)
         return merge ? NULL : why;
     if (k == NULL && !has_room(r))
@@ -356,7 +357,7 @@ bool resolver_has(const struct resolver *r, slice account)
 /* ---- deleted accounts ---- */
 
 /* Stores the account's delete request, unless a later one is stored. Returns 0 or a negative errno. */
-static int keep_request(struct resolver *r, slice account, slice request, int64_t issued)
+static int store_delete_request(struct resolver *r, slice account, slice request, int64_t issued)
 {
     struct jwt *old;
     if (!read_jwt_file_with_suffix(r, account, DELETED, &old))
@@ -364,7 +365,7 @@ static int keep_request(struct resolver *r, slice account, slice request, int64_
     const bool is_request = old != NULL && !slice_eq(old->subject, account);
     const bool stays = is_request
                            ? old->issued >= issued
-                           : old != NULL && old->issued > issued && trust_key_has_signed(r->trust, old);
+                           : old != NULL && old->issued > issued && trust_operator_has_signed(r->trust, old);
     jwt_unref(old);
     return stays ? 0 : write_file(r, account, DELETED, request);
 }
@@ -376,9 +377,9 @@ const char *resolver_delete(struct resolver *r, slice account, slice request, in
     struct kept *k = find(r, account);
     if (k != NULL && stored_jwt_wins(r, k, SLICE_EMPTY, issued, false))
         return RESOLVER_REISSUED;
-    if (keep_request(r, account, request, issued) < 0)
+    if (store_delete_request(r, account, request, issued) < 0)
         return "the deletion could not be recorded";
-    /* A start trusts a JWT's file over a delete request beside it, so the removal must be durable too. */
+    /* At a start, a JWT's file overrides a delete request beside it, so the removal must be durable. */
     return k == NULL || (remove_jwt(r, k) && disk_sync_dir(r->disk, r->dir) == 0)
                ? NULL
                : "its file could not be removed";
@@ -390,14 +391,15 @@ bool resolver_was_deletion_undone(const struct resolver *r, slice account, int64
     return read_issue_time(r, account, RESTORED, &undone) && undone != NEVER && issued <= undone;
 }
 
-uint8_t *resolver_delete_request_of(const struct resolver *r, slice account, size_t *len)
+uint8_t *resolver_read_delete_request(const struct resolver *r, slice account, size_t *len)
 {
     char err[JWT_ERROR_MAX];
     uint8_t *text;
-    struct jwt *t = read_account(r, account, DELETED, &text, len) < 0 || text == NULL
+    struct jwt *t = read_account_file(r, account, DELETED, &text, len) < 0 || text == NULL
                         ? NULL
                         : jwt_read_generic(slice_make(text, *len), err);
-    const bool is_request = t != NULL && slice_eq(t->subject, t->issuer) && trust_key_has_signed(r->trust, t);
+    const bool is_request =
+        t != NULL && slice_eq(t->subject, t->issuer) && trust_operator_has_signed(r->trust, t);
     jwt_unref(t);
     if (is_request)
         return text;
@@ -405,8 +407,8 @@ uint8_t *resolver_delete_request_of(const struct resolver *r, slice account, siz
     return NULL;
 }
 
-/* Returns the account whose file has this name and suffix, or an empty slice. */
-static slice account_of_file(const char *name, bool is_dir, const char *suffix)
+/* Returns the account ID in a file name of the form ID + `suffix`, or an empty slice. */
+static slice parse_account_file_name(const char *name, bool is_dir, const char *suffix)
 {
     const char *dot = strchr(name, '.');
     const slice account = dot == NULL ? SLICE_EMPTY : slice_make(name, (size_t)(dot - name));
@@ -420,10 +422,10 @@ struct deleted_scan {
     void *ctx;
 };
 
-static int on_deleted_file(void *ctx, const char *name, bool is_dir)
+static int visit_deletion_file(void *ctx, const char *name, bool is_dir)
 {
     const struct deleted_scan *s = ctx;
-    const slice account = account_of_file(name, is_dir, DELETED);
+    const slice account = parse_account_file_name(name, is_dir, DELETED);
     if (account.len > 0)
         s->fn(s->ctx, account);
     return 0;
@@ -431,18 +433,19 @@ static int on_deleted_file(void *ctx, const char *name, bool is_dir)
 
 void resolver_each_deleted(const struct resolver *r, void (*fn)(void *ctx, slice account), void *ctx)
 {
-    /* After an error, the next synchronization lists them again. */
-    (void)disk_list(r->disk, r->dir, on_deleted_file, &(struct deleted_scan){fn, ctx});
+    /* An error only delays the deletions until the next synchronization. */
+    (void)disk_list(r->disk, r->dir, visit_deletion_file, &(struct deleted_scan){fn, ctx});
 }
 
-/* Removes a deletion whose account still has an older JWT, because an earlier release has restored it. */
-static void forget_undone_deletion(void *ctx, slice account)
+/* Removes a stored delete request if the account has a JWT that is no newer than the request. A deletion
+ * removes such a JWT, so an earlier release must have stored it again to undo the deletion. */
+static void drop_deletion_of_revived_account(void *ctx, slice account)
 {
     struct resolver *r = ctx;
     const struct kept *k = find(r, account);
     int64_t deleted;
     if (k != NULL && read_issue_time(r, account, DELETED, &deleted) && k->issued <= deleted)
-        (void)remove_file(r, account, DELETED); /* The next start or reload tries again. */
+        (void)remove_file(r, account, DELETED); /* A failure is retried at the next start or reload. */
 }
 
 static int migrate_old_deletion_record(void *ctx, slice account, slice request, bool is_restored)
@@ -452,7 +455,7 @@ static int migrate_old_deletion_record(void *ctx, slice account, slice request, 
     struct jwt *t = jwt_read_generic(request, err);
     int64_t deleted = NEVER;
     int rc = t == NULL      ? (strcmp(err, "out of memory") == 0 ? -ENOMEM : 0)
-             : !is_restored ? keep_request(r, account, request, t->issued)
+             : !is_restored ? store_delete_request(r, account, request, t->issued)
              : !read_issue_time(r, account, DELETED, &deleted) ? -EIO
                                                                : write_file(r, account, RESTORED, request);
     if (rc == 0 && deleted != NEVER && deleted <= t->issued)
@@ -495,7 +498,7 @@ static int on_file(void *ctx, const char *name, bool is_dir)
 {
     struct scan *s = ctx;
     struct resolver *r = s->r;
-    const slice account = account_of_file(name, is_dir, LIVE);
+    const slice account = parse_account_file_name(name, is_dir, LIVE);
     if (account.len == 0)
         return 0;
     reserve(r, r->count + 1);
@@ -552,7 +555,7 @@ static bool open_resolver_dir(struct resolver *r, int64_t now, char err[RESOLVER
     if (rc == 0)
         rc = migrate_old_deletions_file(r);
     if (rc == 0)
-        resolver_each_deleted(r, forget_undone_deletion, r);
+        resolver_each_deleted(r, drop_deletion_of_revived_account, r);
     if (rc < 0)
         snprintf(err, RESOLVER_ERROR_MAX, "resolver directory %.500s: %s", r->dir, errtext(rc, why));
     return rc >= 0;
@@ -561,7 +564,7 @@ static bool open_resolver_dir(struct resolver *r, int64_t now, char err[RESOLVER
 static bool has_trusted_jwt_signer(const struct resolver *r, const struct jwt_text *text)
 {
     struct jwt *t = jwt_text_read(text);
-    const bool trusted = t != NULL && trust_key_has_signed(r->trust, t);
+    const bool trusted = t != NULL && trust_operator_has_signed(r->trust, t);
     jwt_unref(t);
     return trusted;
 }
@@ -579,8 +582,8 @@ static const char *save_preload(struct resolver *r, const struct opt_preload *p,
         return "jwt subject nkey and provided nkey do not match";
     struct kept *k = find(r, t.subject);
     const slice text = slice_make(p->text->bytes, p->text->len);
-    /* A stored JWT of the same second may have been pushed, so the preload does not replace it. */
-    if (k != NULL && (resolver_keeps(r, &t) || stored_jwt_wins(r, k, SLICE_EMPTY, t.issued, true)))
+    /* A stored JWT that was issued in the same second may be a pushed update, so it wins over the preload. */
+    if (k != NULL && (resolver_has_same_jwt(r, &t) || stored_jwt_wins(r, k, SLICE_EMPTY, t.issued, true)))
         return NULL;
     if (k != NULL && !has_trusted_jwt_signer(r, p->text))
         return NULL;
@@ -622,7 +625,7 @@ void resolver_inherit_newer_jwts(struct resolver *r, const struct resolver *old)
         const struct kept *was = find(old, slice_str(k->account));
         if (was == NULL || was->text == NULL || memcmp(was->hash, k->hash, sizeof k->hash) == 0)
             continue;
-        /* Within one second, a pushed JWT wins over an unchanged preload, but not over a new one. */
+        /* For equal issue times, the pushed JWT wins unless the reload has changed the preloaded one. */
         const bool is_newer = was->issued != k->issued ? was->issued > k->issued
                                                        : memcmp(was->preload, k->hash, sizeof k->hash) == 0;
         if (!is_newer || !has_trusted_jwt_signer(r, was->text))
@@ -656,7 +659,7 @@ enum opt_resolver_kind resolver_kind(const struct resolver *r)
 uint8_t *resolver_text(struct resolver *r, slice account, size_t *len)
 {
     uint8_t *text;
-    return read_account(r, account, LIVE, &text, len) == 0 ? text : NULL;
+    return read_account_file(r, account, LIVE, &text, len) == 0 ? text : NULL;
 }
 
 struct jwt *resolver_load(struct resolver *r, slice account, int64_t now, char err[RESOLVER_ERROR_MAX])
@@ -674,7 +677,8 @@ struct jwt *resolver_load(struct resolver *r, slice account, int64_t now, char e
     }
     char why[ERRTEXT_MAX];
     uint8_t *text;
-    int rc = read_account(r, account, LIVE, &text, &len); /* The index lacks a file that was added by hand. */
+    int rc =
+        read_account_file(r, account, LIVE, &text, &len); /* The index lacks a file that was added by hand. */
     if (rc < 0)
         snprintf(err, RESOLVER_ERROR_MAX, "cannot read the account's file: %s", errtext(rc, why));
     struct jwt *t = text == NULL ? NULL : jwt_read_kind(slice_make(text, len), JWT_ACCOUNT, err);
@@ -700,7 +704,8 @@ void resolver_expire(struct resolver *r, int64_t now)
         char path[DISK_PATH_MAX], kept[DISK_PATH_MAX];
         path_of(r, slice_str(k->account), LIVE, path);
         path_of(r, slice_str(k->account), EXPIRED, kept);
-        /* The clock may be wrong, so a full resolver keeps the file. A failure is retried. */
+        /* The clock may be wrong, so by default a `full` resolver only renames the file. Failures are
+         * retried. */
         const int rc = r->o.kind == OPT_RESOLVER_CACHE || r->o.hard_delete ? disk_unlink(r->disk, path)
                                                                            : disk_rename(r->disk, path, kept);
         if (rc == 0 || rc == -ENOENT)

@@ -4,10 +4,10 @@
  *     KEY.jwt.deleted   the operator's delete request, or the JWT that an earlier release has deleted
  *     KEY.jwt.expired   the JWT that has expired
  *
- * KEY.jwt.restored has a delete request that a push to release 0.7.0 has undone, and that no peer may repeat.
+ * KEY.jwt.restored is a delete request that release 0.7.0 has undone. It is ignored if a peer resends it.
  *
- * A stored JWT need not be trusted: it may be preloaded, or its signer may have been dropped since. Such a
- * JWT displaces no other. `account` is always an account's ID, and `now` is in Unix seconds.
+ * A stored JWT may be untrusted, if it was preloaded or its signing key was removed since. An untrusted JWT
+ * never wins over another. `account` is always an account's ID, and `now` is in Unix seconds.
  *
  * Threads: one caller at a time, which jwt_accounts.c ensures, and never a connection loop, because a
  * directory blocks. Limits: JWT_MAX bytes for a JWT, and the configured `limit` of accounts. See
@@ -46,22 +46,25 @@ struct jwt *resolver_load(struct resolver *r, slice account, int64_t now, char e
  * the resolver has no directory. */
 uint8_t *resolver_text(struct resolver *r, slice account, size_t *len);
 
-/* Stores `text`, whose parsed form is `t`; a file is fsynced. A JWT that is deleted, or older than the stored
- * one, is refused. With `merge` it is skipped instead, and so is one of the same second whose text is less. A
- * full cache evicts its least recently used account. Returns NULL or a static error text. */
+/* Stores `text`, whose parsed form is `t`, and fsyncs any file. A JWT that is deleted or older than the
+ * stored one is an error, or with `merge` is skipped. With `merge`, the greater text wins if the issue times
+ * are equal. A cache at its limit evicts its least recently used account. Returns NULL or a static error
+ * text. */
 const char *resolver_save(struct resolver *r, slice text, const struct jwt *t, bool merge, int64_t now);
 /* Returns whether `t` is the JWT that is stored for its account. */
-bool resolver_keeps(const struct resolver *r, const struct jwt *t);
+bool resolver_has_same_jwt(const struct resolver *r, const struct jwt *t);
 /* Returns whether a JWT is stored for the account. */
 bool resolver_has(const struct resolver *r, slice account);
-/* Returns NULL, or a static text if the JWT is deleted or older than one that has expired. */
-const char *resolver_why_superseded(const struct resolver *r, const struct jwt *t);
-/* Removes the account's JWT from a directory, and keeps `request`, the text of a verified delete request that
- * was issued at `issued`. Returns NULL, or a static text if the JWT is newer than that or the disk fails. */
+/* Returns a static error text if `t` was issued before the account was deleted, or before a JWT of the
+ * account that has since expired. Otherwise it returns NULL. */
+const char *resolver_check_not_superseded(const struct resolver *r, const struct jwt *t);
+/* Removes the account's JWT from a directory, and stores `request`, a verified delete request with the issue
+ * time `issued`. Returns NULL, or a static error text if the JWT is newer than the request or the disk fails.
+ */
 const char *resolver_delete(struct resolver *r, slice account, slice request, int64_t issued);
 bool resolver_was_deletion_undone(const struct resolver *r, slice account, int64_t issued);
 /* Returns the request that has deleted the account, which the caller frees, or NULL. */
-uint8_t *resolver_delete_request_of(const struct resolver *r, slice account, size_t *len);
+uint8_t *resolver_read_delete_request(const struct resolver *r, slice account, size_t *len);
 /* Calls `fn` for each account that may have a stored delete request. */
 void resolver_each_deleted(const struct resolver *r, void (*fn)(void *ctx, slice account), void *ctx);
 /* Deletes the files of expired JWTs or, in a cache with a TTL, of those that were unused for that long. */

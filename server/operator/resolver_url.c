@@ -69,7 +69,7 @@ static bool is_overload(const char *reason)
 static uint8_t *get(const struct url_resolver *r, const char *account, size_t *len, bool *busy,
                     char err[JWT_ERROR_MAX])
 {
-    char *url = must_printf("%s%s", r->url, account), reason[HTTP_ERROR_MAX];
+    char *url = must_asprintf("%s%s", r->url, account), reason[HTTP_ERROR_MAX];
     const struct http_request request = {
         .env = r->env, .url = url, .tls = r->tls, .timeout_ns = TIMEOUT_NS, .max_body = JWT_MAX};
     uint8_t *body = http_fetch(&request, len, reason);

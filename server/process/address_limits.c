@@ -16,14 +16,15 @@ enum {
 
 enum { SPACE, DATA, LIMITS };
 
-/* The sizes are 0 for a resource without a limit. They do not change after the start. */
+/* `given` is the original soft limit, and `lowered` is that limit less the reserve (must_reserve.h). Both are
+ * 0 without a limit, and constant after the start. */
 static struct limit {
-    uint8_t resource; /* This type converts to the enum of glibc and to the int of musl. */
+    uint8_t resource; /* uint8_t converts to both glibc's enum and musl's int. */
     rlim_t given, lowered;
 } limits[LIMITS] = {[SPACE] = {.resource = RLIMIT_AS}, [DATA] = {.resource = RLIMIT_DATA}};
 
 /* If the hard limit was lowered since the start, setrlimit fails, and the hard limit applies. */
-static void set_soft_limits(bool raised)
+static void set_soft_memory_rlimits(bool raised)
 {
     for (const struct limit *l = limits; l < limits + LIMITS; l++) {
         struct rlimit r;
@@ -34,17 +35,17 @@ static void set_soft_limits(bool raised)
     }
 }
 
-static void set_address_limits_raised(bool on)
+static void raise_or_lower_soft_limits(bool on)
 {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     if (on)
         pthread_mutex_lock(&lock);
-    set_soft_limits(on);
+    set_soft_memory_rlimits(on);
     if (!on)
         pthread_mutex_unlock(&lock);
 }
 
-/* Each thread's stack counts in full, and the usual 8 MiB would leave a small limit no room for messages. */
+/* A thread's whole stack counts against the limits, so the usual 8 MiB would leave no room for messages. */
 static void reduce_default_thread_stack_size(void)
 {
     pthread_attr_t attributes;
@@ -56,7 +57,7 @@ static void reduce_default_thread_stack_size(void)
     pthread_attr_destroy(&attributes);
 }
 
-void address_limits_start(void)
+void address_limits_reserve_headroom(void)
 {
     for (struct limit *l = limits; l < limits + LIMITS; l++) {
         struct rlimit r;
@@ -65,14 +66,14 @@ void address_limits_start(void)
         l->given = r.rlim_cur;
         l->lowered = r.rlim_cur - r.rlim_cur / RESERVED_PART;
     }
-    if (address_limit() == 0)
+    if (address_limits_lowest_bytes() == 0)
         return;
     reduce_default_thread_stack_size();
-    set_soft_limits(false);
-    must_set_memory_reserve_hook(set_address_limits_raised);
+    set_soft_memory_rlimits(false);
+    must_set_memory_reserve_hook(raise_or_lower_soft_limits);
 }
 
-int64_t address_limit(void)
+int64_t address_limits_lowest_bytes(void)
 {
     const rlim_t space = limits[SPACE].lowered, data = limits[DATA].lowered;
     return (int64_t)(space == 0 || (data != 0 && data < space) ? data : space);

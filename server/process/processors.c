@@ -157,7 +157,7 @@ static double cgroup_v2_memory_limit(const char *folder)
 }
 
 /* Returns the number of bytes that follows `key` in memory.stat, or NO_LIMIT. */
-static double memory_statistic(const char *folder, const char *key)
+static double read_memory_stat(const char *folder, const char *key)
 {
     char path[PATH_SIZE], line[128];
     double bytes = NO_LIMIT;
@@ -175,24 +175,24 @@ static double memory_statistic(const char *folder, const char *key)
 static double cgroup_v1_memory_limit(const char *folder)
 {
     double own = limit_in(folder, "memory.limit_in_bytes"),
-           inherited = memory_statistic(folder, "hierarchical_memory_limit ");
+           inherited = read_memory_stat(folder, "hierarchical_memory_limit ");
     return inherited > 0 && inherited < own ? inherited : own;
 }
 
-static double cgroup_v2_socket_memory(const char *folder)
+static double cgroup_v2_socket_bytes_in_use(const char *folder)
 {
-    return cgroup_v2_memory_limit(folder) < NO_LIMIT ? memory_statistic(folder, "sock ") : NO_LIMIT;
+    return cgroup_v2_memory_limit(folder) < NO_LIMIT ? read_memory_stat(folder, "sock ") : NO_LIMIT;
 }
 
-/* Version 1 does not count socket buffers toward the limit. */
-static double cgroup_v1_socket_memory(const char *)
+/* cgroup v1 does not count socket buffers toward the memory limit. */
+static double cgroup_v1_socket_bytes_in_use(const char *)
 {
     return NO_LIMIT;
 }
 
-int64_t memory_of_sockets(const char *root)
+int64_t memory_used_by_sockets(const char *root)
 {
-    double bytes = cgroup_limit(root, "memory", cgroup_v1_socket_memory, cgroup_v2_socket_memory);
+    double bytes = cgroup_limit(root, "memory", cgroup_v1_socket_bytes_in_use, cgroup_v2_socket_bytes_in_use);
     return bytes < NO_LIMIT ? (int64_t)bytes : 0;
 }
 
@@ -233,7 +233,7 @@ int64_t thread_limit(const char *root)
 static int64_t granted_memory(const char *root)
 {
     double granted = cgroup_limit(root, "memory", cgroup_v1_memory_limit, cgroup_v2_memory_limit);
-    return lower_limit(granted < NO_LIMIT ? (int64_t)granted : 0, address_limit());
+    return lower_limit(granted < NO_LIMIT ? (int64_t)granted : 0, address_limits_lowest_bytes());
 }
 
 int64_t memory_limit(const char *root)

@@ -27,11 +27,12 @@ int64_t thread_limit(const char *root);
 /* Returns GOMEMLIMIT in bytes ("512MiB"), or 0 if it is unset, "off" or malformed. */
 int64_t memory_limit_of_environment(void);
 
-/* Returns the smallest of the cgroup limits, address_limit and GOMEMLIMIT in bytes, or 0 if there is none. */
+/* Returns the smallest of the cgroup limits, address_limits_lowest_bytes and GOMEMLIMIT in bytes, or 0 if
+ * there is none. */
 int64_t memory_limit(const char *root);
 
 /* Returns the bytes of socket buffers that count toward the nearest cgroup's memory limit. */
-int64_t memory_of_sockets(const char *root);
+int64_t memory_used_by_sockets(const char *root);
 
 /* Returns the least of the physical memory and memory_limit, in bytes; 0 if
  * none is known. `root` is as above. Reads files. */

@@ -1,4 +1,4 @@
-/* The addresses of AWS's services. They depend on the region's partition, and on the SDKs' variables. */
+/* The host names of AWS services, which depend on the region's partition and the AWS_* variables. */
 #include "server/s3/s3_private.h"
 
 #include <strings.h>
@@ -6,7 +6,7 @@
 struct partition {
     const char *regions; /* The prefix of the names of the partition's regions. */
     const char *domain;
-    const char *dual_stack_domain; /* For the services other than S3, which has a dual-stack label instead. */
+    const char *dual_stack_domain; /* Only for STS. S3 inserts "dualstack." into its host name instead. */
 };
 
 static const struct partition *partition_of(slice region)

@@ -292,7 +292,7 @@ static bool from_container(struct search *s, slice relative, slice full)
            checked(s, s3_credentials_of_json(reply_of(s), s->out));
 }
 
-/* Extends the error of a request for the instance's token that got no reply. Returns false. */
+/* Appends advice to the error of an unanswered token request to the EC2 metadata service. Returns false. */
 static bool add_hop_limit_advice_to_error(const struct search *s)
 {
     const struct bucket_error cause = *s->error;

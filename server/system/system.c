@@ -295,7 +295,7 @@ static bool serve_monitor(struct system *s)
     return s->replies != NULL;
 }
 
-static void subscribe_for_alternate_server_id(struct net_task *task, struct net_loop *)
+static void subscribe_to_requests_by_key_id(struct net_task *task, struct net_loop *)
 {
     struct other_id *id = CONTAINER_OF(task, struct other_id, task);
     struct system *s = id->system;
@@ -310,7 +310,7 @@ static void subscribe_for_alternate_server_id(struct net_task *task, struct net_
 static void on_server_key_created(void *ctx, enum nkey_alg alg)
 {
     struct system *s = ctx;
-    s->other_ids[alg].task.fn = subscribe_for_alternate_server_id;
+    s->other_ids[alg].task.fn = subscribe_to_requests_by_key_id;
     s->other_ids[alg].system = s;
     net_post(&s->config.host->loops->loops[0], &s->other_ids[alg].task);
 }

@@ -47,7 +47,7 @@ void system_publish_statsz(struct system *);
 void system_publish_lame_duck(struct system *);
 void system_publish_shutdown(struct system *);
 
-/* [any] Returns the subject of an event or request about an account. The caller frees its `ptr`. */
+/* [any] Returns the subject made of `prefix`, the account and `suffix`. The caller frees its `ptr`. */
 struct codec_out system_account_subject(const char *prefix, slice account, const char *suffix);
 
 #endif

@@ -25,7 +25,8 @@ struct system {
     struct account *account; /* the system account, a reference; NULL: there is none */
     struct sub *subs[SYSTEM_SUBS];
     struct sub *dotted[2]; /* for accounts with a dot in their name; NULL until there is one */
-    /* A callout service knows this server by the ID of the key that signs its requests. */
+    /* The ID of a key that signs this server's auth callout requests is an alternate server ID. The server
+     * serves $SYS.REQ.SERVER.<ID>.* for it too, because the callout service knows the server by that ID. */
     struct other_id {
         struct net_task task;
         struct system *system;
@@ -40,7 +41,7 @@ struct system {
     size_t next_account; /* the account whose connection counts are published next */
 };
 
-/* Subscribes to the requests and events whose account has several tokens, if there is such an account. */
+/* If an account's name has dots, and so spans several tokens, subscribes to its requests and events too. */
 void system_serve_dotted_names(struct system *s);
 
 /* The response to a request, which may be completed later. */
@@ -54,8 +55,8 @@ struct pending_response {
     slice reply;
     uint8_t bytes[];
 };
-/* Returns a response for the request, or NULL if that has no reply subject. The caller either sends it with
- * one of the functions below or frees it. */
+/* Creates a response to the request, or returns NULL if the request has no reply subject. The caller either
+ * sends the response with one of the functions below or frees it. */
 struct pending_response *pending_new(struct system *, const struct internal_msg *);
 void pending_free(struct pending_response *);
 

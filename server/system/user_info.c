@@ -92,8 +92,8 @@ static void on_scanned(void *ctx, bool is_complete)
     free(r);
 }
 
-/* Starts a scan whose end sends the reply. Returns false if one is running already. */
-static bool begin_scan(struct user_info *u, struct delivery *d, slice reply, slice account)
+/* Starts a scan for problems, and replies when it ends. Returns false if a scan is running already. */
+static bool begin_health_problem_scan(struct user_info *u, struct delivery *d, slice reply, slice account)
 {
     if (atomic_exchange(&u->is_scanning, true))
         return false;
@@ -109,8 +109,8 @@ static bool begin_scan(struct user_info *u, struct delivery *d, slice reply, sli
     return true;
 }
 
-/* Publishes the request again, with the body "USER_INFO_OF_PEER ID REPLY ACCOUNT". */
-static void pass_to_peer(struct delivery *d, struct account *system, const struct message *m)
+/* Forwards the request to another server, with the body "USER_INFO_OF_PEER ID REPLY ACCOUNT". */
+static void forward_request_to_peer(struct delivery *d, struct account *system, const struct message *m)
 {
     uint8_t room[CLIENT_INFO_ROOM];
     struct client_info asks;
@@ -125,7 +125,7 @@ static void pass_to_peer(struct delivery *d, struct account *system, const struc
     event_send(d, system, m->subject, &body);
 }
 
-/* Takes the text up to the next blank off `rest`. */
+/* Returns the text up to the next space, and advances *rest past that space. */
 static slice next_word(slice *rest)
 {
     const uint8_t *blank = memchr(slice_ptr(*rest), ' ', rest->len);
@@ -134,12 +134,12 @@ static slice next_word(slice *rest)
     return word;
 }
 
-static void reply_to_forwarded_problem_request(struct user_info *u, struct delivery *d, slice body)
+static void serve_forwarded_problem_request(struct user_info *u, struct delivery *d, slice body)
 {
     slice account = slice_from(body, strlen(USER_INFO_OF_PEER));
     const slice id = next_word(&account), reply = next_word(&account);
     if (slice_eq_str(id, u->server->identity->id) && codec_subject_is_valid(reply) &&
-        !codec_subject_has_wildcard(reply) && !begin_scan(u, d, reply, account))
+        !codec_subject_has_wildcard(reply) && !begin_health_problem_scan(u, d, reply, account))
         reply_with_problems(u, d, reply, account);
 }
 
@@ -151,13 +151,13 @@ static enum delivery_verdict answer(struct delivery_service *s, struct delivery 
     const bool is_from_peer = from->from == FROM_ROUTE || from->from == FROM_GATEWAY;
     const bool names_server = slice_starts(m->data, SLICE_LIT(USER_INFO_OF_PEER));
     if (is_from_peer && names_server && m->hdr.len == 0)
-        reply_to_forwarded_problem_request(u, d, m->data);
+        serve_forwarded_problem_request(u, d, m->data);
     if (m->reply.len == 0 || system == NULL || is_from_peer)
         return DELIVERY_YES;
     if (names_server && may_requestor_see_health_problems(from)) {
-        pass_to_peer(d, system, m);
+        forward_request_to_peer(d, system, m);
     } else if (!slice_eq_str(m->data, USER_INFO_SCAN) || !may_requestor_see_health_problems(from) ||
-               !begin_scan(u, d, m->reply, SLICE_EMPTY)) {
+               !begin_health_problem_scan(u, d, m->reply, SLICE_EMPTY)) {
         SCOPED_OUT json = {.grow = array_grow_out};
         put_answer(u, from, m, &json);
         event_send(d, system, m->reply, &json);

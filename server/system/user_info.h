@@ -4,14 +4,15 @@
  * Every account imports it as a service of the system account (account/share.h). The reply is sent at once,
  * on the requestor's loop, so only the server that holds the connection replies.
  *
- * The body USER_INFO_WITH_PROBLEMS adds this server's problems for `midge health`. They name streams and
- * consumers, so only a client without restricted permissions gets them. They are those of the last scan.
- * With the body USER_INFO_SCAN the server first scans, and then replies with an empty object. Only one such
- * scan runs at a time; meanwhile that request gets the ordinary reply.
+ * The body USER_INFO_WITH_PROBLEMS adds this server's problems for `midge health`. The problems come from the
+ * last scan, and name streams and consumers, so only an unrestricted client gets them. With the body
+ * USER_INFO_SCAN the server first scans, and then replies with an empty object. Only one such scan runs at a
+ * time; meanwhile that request gets the ordinary reply.
  *
  * USER_INFO_OF_PEER, followed by a server's ID, requests that server's problems. Only the client's own server
  * knows its permissions, so it checks them, and publishes the request again with the reply subject and the
- * account. That copy has no headers, whereas an import adds one to every request of a client. */
+ * account. A client cannot forge that copy: it has no headers, and the import adds one to a client's
+ * requests. */
 #ifndef SERVER_USER_INFO_H
 #define SERVER_USER_INFO_H
 

@@ -4,7 +4,7 @@
 #include "identity/restrictions.h"
 
 #define REFUSAL "This port has no login, and refuses public addresses: add users, or write its host"
-/* Client libraries show an error only after an INFO. */
+/* Client libraries report an -ERR only after an INFO, so the refusal begins with one. */
 #define NATS_REFUSAL "INFO {\"max_payload\":1048576}\r\n-ERR '" REFUSAL "'\r\n"
 #define PEER_REFUSAL "-ERR '" REFUSAL "'\r\n"
 #define HTTP_REFUSAL \
@@ -38,7 +38,7 @@ static bool admits(const struct net_guard *g, struct net_loop *l, struct env_pip
         if (exposure_must_refuse_public_address(h, kind, address))
             return false;
     }
-    /* NATS and MQTT clients check the memory budget themselves. The cluster and monitoring are exempt. */
+    /* NATS and MQTT connections check the memory budget later. Routes, gateways and monitoring never do. */
     if ((kind != OPT_PORT_WEBSOCKET && kind != OPT_PORT_LEAF) ||
         memory_admits_connection(h->env->memory, (int64_t)l->conn_count))
         return true;

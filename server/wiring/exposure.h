@@ -1,8 +1,8 @@
-/* exposure.h: keeps peers with a public address off the ports that are open by accident.
+/* exposure.h: refuses peers with a public address on ports that are probably exposed by accident.
  *
- * A port is *private* if it has no login and no listen host is configured (options.private_ports). The guard
- * reads the current settings, so a reload that adds users or writes the host applies to the next peer. Call
- * the functions on a connection loop.
+ * These are the ports without a login and without a configured host (options.private_ports). The guard reads
+ * the current settings, so a reload that adds users or a host applies to the next connection. Call the
+ * functions on a connection loop.
  *
  * Tests: test_private_ports */
 #ifndef SERVER_EXPOSURE_H
@@ -12,7 +12,7 @@
 #include "net/listener.h"
 #include "server/config/options.h"
 
-/* The guard keeps the pointer to the client_host. */
+/* Returns the guard for a listener of this kind. The client_host must outlive the guard. */
 struct net_guard exposure_listener_guard(struct client_host *, enum opt_port_kind);
 
 /* Returns true if `address` is public, and then logs that the port refuses the peer. */

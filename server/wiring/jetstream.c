@@ -147,12 +147,12 @@ bool jetstream_is_clustered(const struct options *o)
             jetstream_has_hub(o));
 }
 
-static void add_login_secret(void *host, slice volume, bool is_own)
+static void add_volume_as_login_digest_key(void *host, slice volume, bool is_own)
 {
-    login_record_add_secret(host, volume, is_own);
+    login_record_add_digest_key(host, volume, is_own);
 }
 
-static struct js_features features_of(const struct options *o)
+static struct js_features get_js_features(const struct options *o)
 {
     return (struct js_features){.ack_v2 = options_feature(o, OPT_FEATURE_ACK_FC_V2),
                                 .api_reply_v2 = options_feature(o, OPT_FEATURE_API_REPLY_V2),
@@ -160,7 +160,7 @@ static struct js_features features_of(const struct options *o)
                                 .no_ranges = !options_feature(o, OPT_FEATURE_RAFT_DELETE_RANGE)};
 }
 
-static enum js_stale_reads stale_reads_of(const struct opt_jetstream *js)
+static enum js_stale_reads get_stale_reads_policy(const struct opt_jetstream *js)
 {
     return !js->has_stale_reads ? JS_STALE_INFOS : js->stale_reads ? JS_STALE_ALL : JS_STALE_NONE;
 }
@@ -221,7 +221,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .lenient = !js->strict,
         .max_requests = size_clamp(js->request_queue),
         .max_infos = size_clamp(js->info_queue),
-        .features = features_of(o),
+        .features = get_js_features(o),
         .clustering = {.on = shared,
                        .name = o->cluster.name.len > 0         ? o->cluster.name
                                : shared                        ? client_settings(h)->info.server_name
@@ -231,7 +231,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
                        .expected = servers_expected(o),
                        .max_ha_assets = js->limits.max_ha_assets,
                        .unique_tag = js->unique_tag,
-                       .stale_reads = stale_reads_of(js),
+                       .stale_reads = get_stale_reads_policy(js),
                        .acks_written = js->acks_written,
                        .balances_leaders = js->balance_leaders,
                        .meta_entries = js->meta_compact,
@@ -240,10 +240,10 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
                        .connected = connected,
                        .identified = identified,
                        .ctx = ctx,
-                       .routes_are_drained = fabric_routes_are_drained},
+                       .routes_are_drained = fabric_routes_answered_ping},
         .recall_finding = recall_finding,
         .recall_ctx = ctx,
-        .knows_volume = o->mqtt.l.port != 0 ? add_login_secret : NULL,
+        .knows_volume = o->mqtt.l.port != 0 ? add_volume_as_login_digest_key : NULL,
         .knows_volume_ctx = h,
     };
     char why[JS_NODE_ERROR_MAX];
@@ -275,10 +275,10 @@ void jetstream_reload(struct js_node *n, const struct options *o, struct log *lo
         .max_ha_assets = js->limits.max_ha_assets,
         .meta_entries = js->meta_compact,
         .meta_bytes = js->meta_compact_size,
-        .stale_reads = stale_reads_of(js),
+        .stale_reads = get_stale_reads_policy(js),
         .acks_written = js->acks_written,
         .balances_leaders = js->balance_leaders,
-        .features = features_of(o),
+        .features = get_js_features(o),
     };
     if (js->enabled && js->store_dir.len > 0 && !slice_eq_str(js->store_dir, now->dir))
         log_wrn(log, "JetStream stays in \"%s\" until the server is restarted", now->dir);

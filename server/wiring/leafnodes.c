@@ -144,7 +144,7 @@ static bool joins(void *js, bool same_domain)
 
 static bool is_jetstream_independent_of_hub(void *js)
 {
-    return js_node_is_independent_of_hub(js);
+    return js_node_is_outside_hub_meta_group(js);
 }
 
 static void reached(void *js, slice account, bool there)

@@ -96,7 +96,7 @@ bool mqtt_is_leaf_with_own_streams(const struct options *o)
            !jetstream_is_clustered(o);
 }
 
-/* A cluster member qualifies with either MQTT or JetStream, because other members may have the other. A
+/* A cluster member qualifies if it runs either MQTT or JetStream, because other members may run the other. A
  * single server that extends its hub's JetStream counts as a cluster. */
 bool mqtt_is_leaf_cluster_with_own_streams(const struct options *o)
 {
@@ -211,7 +211,7 @@ int mqtt_server_listen(struct mqtt_server *s, const struct options *o)
     char reason[ERRTEXT_MAX];
     uint16_t port = l->port < 0 ? 0 : (uint16_t)l->port;
     s->listener = net_listener_new(s->clients->loops, &handler, s);
-    net_listener_set_guard(s->listener, exposure_listener_guard(s->clients, OPT_PORT_MQTT));
+    net_listener_set_accept_guard(s->listener, exposure_listener_guard(s->clients, OPT_PORT_MQTT));
     int bound = net_listener_open_host(s->listener, s->clients->env, (const char *)l->host.ptr, port);
     if (bound < 0) {
         log_ftl(s->clients->log, "Unable to listen for MQTT connections: listen tcp %.*s:%u: bind: %s",

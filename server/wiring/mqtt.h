@@ -13,7 +13,7 @@ struct mqtt_server;
 bool mqtt_is_edge(const struct options *o);
 /* Returns whether the server is an MQTT site: a named leaf node with MQTT's streams but no domain. */
 bool mqtt_is_leaf_with_own_streams(const struct options *o);
-/* Returns whether these options make the server's cluster an MQTT site for the hubs that it dials. */
+/* Returns whether the server's cluster is an MQTT site: a leaf cluster with MQTT's streams but no domain. */
 bool mqtt_is_leaf_cluster_with_own_streams(const struct options *o);
 /* Returns whether the server has an mqtt block, or may have to relay the MQTT messages of other servers. */
 bool mqtt_server_is_needed(const struct options *o);

@@ -38,9 +38,9 @@ struct net_tls_context *settings_tls(struct ocsp *ocsp, enum tls_purpose purpose
 const char *settings_check(const struct options *o, char err[SETTINGS_ERROR_MAX]);
 
 struct jwt_account_set;
-/* The accounts that come from JWTs in operator mode, and that the options do not list. */
+/* In operator mode, the accounts that come from JWTs and not from the configuration file. */
 struct settings_jwts {
-    /* Sets the accounts, the trust and the system account of `cfg`. Returns false on allocation failure. */
+    /* Sets the accounts, trusted operators and system account of `cfg`. Returns false if out of memory. */
     bool (*describe)(struct jwt_account_set *, int64_t now, struct arena *, struct accounts_config *cfg);
     struct jwt_account_set *set; /* the accounts from JWTs, or NULL */
 };

@@ -28,8 +28,8 @@ static bool exists(struct disk *d, const char *path)
     return disk_stat(d, path, &st) == 0;
 }
 
-/* An empty directory is no store, because an installation may have prepared it. One that cannot be listed may
- * be a store. */
+/* Returns whether `dir` holds a store. An empty directory does not, because an installer may have created it.
+ * One that cannot be listed is assumed to hold one. */
 static bool has_store(struct disk *d, const char *dir)
 {
     char path[DISK_PATH_MAX];
@@ -38,7 +38,7 @@ static bool has_store(struct disk *d, const char *dir)
            (files_list_dir(d, path, &list) != STORE_OK || list.count > 0);
 }
 
-static void add_persistent_store_dir_candidate(struct places *p, const char *base, const char *rest)
+static void add_candidate_store_directory(struct places *p, const char *base, const char *rest)
 {
     char *dir = p->dirs[p->count];
     if (base != NULL && base[0] == '/' && snprintf(dir, DISK_PATH_MAX, "%s/%s", base, rest) < DISK_PATH_MAX &&
@@ -55,9 +55,9 @@ static void find_places(const struct opt_jetstream *js, struct places *p)
     snprintf(p->dirs[TEMPORARY], DISK_PATH_MAX, "%s%s", tmp != NULL ? tmp : "/tmp", sized ? "" : "/nats");
     p->count = FIRST_LASTING;
     if (home == NULL && getpwuid_r(geteuid(), &user, room, sizeof room, &found) == 0 && found != NULL)
-        home = found->pw_dir; /* A service may have no HOME. */
-    add_persistent_store_dir_candidate(p, variable("XDG_STATE_HOME"), "midge");
-    add_persistent_store_dir_candidate(p, home, ".local/state/midge");
+        home = found->pw_dir; /* A system service may have no HOME variable. */
+    add_candidate_store_directory(p, variable("XDG_STATE_HOME"), "midge");
+    add_candidate_store_directory(p, home, ".local/state/midge");
 }
 
 /* Returns whether TMPDIR was set for this process, as by a test script, and not for the whole login. */
@@ -88,8 +88,8 @@ static bool prefers_temporary_dir(struct disk *d)
            exists(d, "/.dockerenv") || exists(d, "/run/.containerenv");
 }
 
-/* Also returns true if the directory's volume is not mounted. The start then fails, which is intended,
- * because the store may be on that volume. */
+/* Returns true if the directory is writable. It also returns true if the directory's volume is not mounted,
+ * so that the start fails later, because the store may be on that volume. */
 static bool may_create_store_in_directory(struct disk *d, const char *dir)
 {
     char point[DISK_PATH_MAX], probe[DISK_PATH_MAX];
@@ -121,7 +121,8 @@ static size_t choose_default_store_dir(const struct places *p, struct disk *d, c
 }
 
 /* An existing store is used even if its volume is not mounted, because fstab may be outdated. */
-static bool check_mount(struct disk *d, struct log *log, const char *dir, char *err, size_t size)
+static bool check_store_volume_is_mounted(struct disk *d, struct log *log, const char *dir, char *err,
+                                          size_t size)
 {
     char point[DISK_PATH_MAX];
     if (!mounts_find_missing(d, dir, point))
@@ -147,10 +148,10 @@ const char *store_place_choose_directory(const struct opt_jetstream *js, struct 
     const char *dir = (const char *)js->store_dir.ptr;
     struct places p = {0};
     if (js->store_dir.len > 0)
-        return check_mount(d, log, dir, err, size) ? dir : NULL;
+        return check_store_volume_is_mounted(d, log, dir, err, size) ? dir : NULL;
     find_places(js, &p);
     size_t at = choose_default_store_dir(&p, d, err, size);
-    if (at == p.count || !check_mount(d, log, p.dirs[at], err, size))
+    if (at == p.count || !check_store_volume_is_mounted(d, log, p.dirs[at], err, size))
         return NULL;
     if (at == TEMPORARY)
         log_wrn(log, "Temporary storage directory used, data could be lost on system reboot");

@@ -4,7 +4,7 @@
  * ~/.local/state/midge, or in the *temporary* one that the Go server chooses. The first row that applies
  * decides:
  *
- *   two of them have a store                              the start fails
+ *   two or more have a store                              the start fails
  *   one has a store                                       that one
  *   TMPDIR is set for this process, or in a container     the temporary one, where users mount their volumes
  *   a lasting one is writable                             that one
@@ -18,8 +18,8 @@
 #include "base/log.h"
 #include "server/config/options.h"
 
-/* Returns the directory, which is a string of the options or `room`. Returns NULL with a message if there are
- * two stores, or if a new store would lie on a volume of fstab that is not mounted. */
+/* Returns the directory, which points into the options or `room`. Returns NULL with a message in `err` if two
+ * stores exist, or if a new store would be created on a volume that is in fstab but not mounted. */
 const char *store_place_choose_directory(const struct opt_jetstream *, struct disk *, struct log *,
                                          char room[DISK_PATH_MAX], char *err, size_t size);
 

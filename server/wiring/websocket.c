@@ -104,10 +104,10 @@ static bool repeats(void *ctx, const char *address, slice text)
     return log_peer_repeats(((struct websocket_server *)ctx)->clients, LOG_ERR, address, text);
 }
 
-/* Returns the reason, with advice, or NULL if the port admits this kind of peer. `tls` is the TLS block of
- * the port that such peers normally use. */
-static const char *why_websocket_port_refuses_peer(const struct options *o, enum websocket_path path,
-                                                   const struct opt_tls *tls)
+/* Returns why the WebSocket port refuses this kind of peer, with advice, or NULL if it admits the peer. `tls`
+ * is the TLS block of the port that such peers normally use. */
+static const char *get_refusal_reason(const struct options *o, enum websocket_path path,
+                                      const struct opt_tls *tls)
 {
     if (path != WEBSOCKET_MQTT && options_websocket_admits_only_mqtt(o, path == WEBSOCKET_LEAF))
         return "only MQTT clients need a login: give it one too, or set hardening.guard_websocket to false";
@@ -128,7 +128,7 @@ static void on_open(void *ctx, struct websocket_upgrade *d, const struct websock
     const struct opt_tls *tls = r.path == WEBSOCKET_MQTT   ? o->mqtt.l.tls
                                 : r.path == WEBSOCKET_LEAF ? o->leafnodes.tls
                                                            : NULL;
-    const char *refusal = why_websocket_port_refuses_peer(o, r.path, tls);
+    const char *refusal = get_refusal_reason(o, r.path, tls);
     const enum opt_port_kind kind = r.path == WEBSOCKET_MQTT ? OPT_PORT_MQTT : OPT_PORT_LEAF;
     if ((r.path == WEBSOCKET_MQTT || r.path == WEBSOCKET_LEAF) && (o->private_over_websocket >> kind & 1u)) {
         char address[NET_ADDR_TEXT];
@@ -140,7 +140,7 @@ static void on_open(void *ctx, struct websocket_upgrade *d, const struct websock
         log_limited(s->clients->log, LOG_WRN,
                     "Ignored the login cookies of a page of another site: list that in "
                     "websocket.allowed_origins");
-    if (r.needs_secret == NULL && options_websocket_skips_certificate(o, tls))
+    if (r.needs_secret == NULL && options_websocket_skips_client_certs(o, tls))
         r.needs_secret =
             "its own port demands a certificate; give the websocket block the same verify and pins";
     if (refusal != NULL)
@@ -208,7 +208,7 @@ int websocket_server_listen(struct websocket_server *s, const struct options *o)
         return 0;
     uint16_t port = l->port < 0 ? 0 : (uint16_t)l->port;
     s->listener = net_listener_new(s->clients->loops, &handler, s);
-    net_listener_set_guard(s->listener, exposure_listener_guard(s->clients, OPT_PORT_WEBSOCKET));
+    net_listener_set_accept_guard(s->listener, exposure_listener_guard(s->clients, OPT_PORT_WEBSOCKET));
     int bound = net_listener_open_host(s->listener, s->clients->env, (const char *)l->host.ptr, port);
     if (bound < 0) {
         log_ftl(s->clients->log, "Unable to listen for websocket connections: listen tcp %.*s:%u: bind: %s",

@@ -21,8 +21,8 @@ int websocket_server_listen(struct websocket_server *s, const struct options *o)
 void websocket_server_leafs(struct websocket_server *s, struct leaf_nodes *leafs);
 /* [first loop] Closes the listener. Open connections stay. */
 void websocket_server_close(struct websocket_server *s);
-/* [first loop] Like websocket_server_close, but first accepts the connections that the kernel has
- * established. The close would reset them, and their senders may have written a request. */
+/* [first loop] Like websocket_server_close, but first accepts the connections in the kernel's accept queue.
+ * Closing would reset them, although they may have sent a request. */
 void websocket_server_drain(struct websocket_server *s);
 /* Frees the server after the loops have ended. NULL is allowed. */
 void websocket_server_free(struct websocket_server *s);

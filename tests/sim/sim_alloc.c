@@ -131,7 +131,7 @@ void __wrap_free(void *p);
 int __real_vasprintf(char **out, const char *format, va_list args);
 int __wrap_vasprintf(char **out, const char *format, va_list args);
 int __wrap_asprintf(char **out, const char *format, ...);
-char *__wrap_must_printf(const char *format, ...);
+char *__wrap_must_asprintf(const char *format, ...);
 
 void __wrap_free(void *p)
 {
@@ -148,7 +148,7 @@ int __wrap_vasprintf(char **out, const char *format, va_list args)
     return len;
 }
 
-char *__wrap_must_printf(const char *format, ...)
+char *__wrap_must_asprintf(const char *format, ...)
 {
     char *text = NULL;
     va_list args;

@@ -31,7 +31,7 @@ static enum stage stage_of(const struct gateway *g, const struct account_link *a
 }
 
 /* Stores an advertised value, and returns true if it has changed. */
-static bool record(struct gateway *g, const struct adverts_key *key, uint64_t value)
+static bool update_advert(struct gateway *g, const struct adverts_key *key, uint64_t value)
 {
     uint64_t before;
     adverts_set(&g->adverts, key, value, &before);
@@ -41,7 +41,7 @@ static bool record(struct gateway *g, const struct adverts_key *key, uint64_t va
 static bool set_stage(struct gateway *g, const struct account_link *at, enum stage stage)
 {
     const struct adverts_key key = stage_key(at);
-    return record(g, &key, stage);
+    return update_advert(g, &key, stage);
 }
 
 /* ---- lines ---- */
@@ -88,7 +88,7 @@ static void advertise_locked(struct gateway *g, struct touched *t, const struct 
             write_account(g, t, at->account->name, true);
         write_command(g, t, at->account->name, GATEWAY_ALL_BEGIN);
     }
-    if ((back || stage == ALL || (stage == GROUPS && queue.len > 0)) && record(g, &key, wanted))
+    if ((back || stage == ALL || (stage == GROUPS && queue.len > 0)) && update_advert(g, &key, wanted))
         write_interest(g, t, at->account->name, subject, queue, wanted);
     if (back)
         write_command(g, t, at->account->name, GATEWAY_ALL_END);

@@ -86,18 +86,18 @@ static bool write_frame(struct gateway *g, struct delivery *d, struct account *a
 static bool send_to(struct gateway *g, struct delivery *d, struct account *a, const struct delivery_frame *to,
                     struct frame_marks marks, struct message *m)
 {
-    const size_t limit = frame_max_stamped_message_size(&g->link, g->peer_is_midge);
+    const size_t limit = frame_max_size_with_stamp(&g->link, g->peer_is_midge);
     if (message_size(m) <= limit)
         return write_frame(g, d, a, to, marks, m);
     struct stamped room;
     const bool sent =
         write_frame(g, d, a, to, marks, frame_strip_stamp_if_too_large(&g->link, m, limit, &room));
-    stamp_release(&room);
+    stamp_free_message_copy(&room);
     return sent;
 }
 
 /* Returns the gateway to the cluster that the reply's `_GR_.` prefix names, or NULL. */
-static struct gateway *gateway_of_reply(const struct gateways *gs, slice subject)
+static struct gateway *gateway_for_mapped_reply(const struct gateways *gs, slice subject)
 {
     const struct gateway_set *set = gateways_now(gs);
     slice hash = slice_make(subject.ptr + MAPPED_REPLY_CLUSTER, MAPPED_REPLY_HASH);
@@ -118,7 +118,7 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     if (via.len == 0 && leaf != NULL && leaf->peer.isolated)
         via = SLICE_LIT(FRAME_VIA);
     if (to->peer->answers) {
-        struct gateway *g = gateway_of_reply(d->host->gateways_ctx, m->subject);
+        struct gateway *g = gateway_for_mapped_reply(d->host->gateways_ctx, m->subject);
         return g != NULL && send_to(g, d, a, to, (struct frame_marks){0}, m);
     }
     return send_to(gateway_of(link_of_peer(to->peer)), d, a, to,
@@ -132,7 +132,7 @@ static size_t send_train(struct delivery *d, struct origin *, struct account *a,
     struct gateway *g = gateway_of(link_of_peer(to));
     size_t count = 0, pending;
     if (!g->headers || has_other_jetstream(g) ||
-        frame_max_stamped_message_size(&g->link, g->peer_is_midge) < TRAIN_BYTES_MAX)
+        frame_max_size_with_stamp(&g->link, g->peer_is_midge) < TRAIN_BYTES_MAX)
         return 0;
     while (count < train.count && train.items[count].reply.len == 0)
         count++;
@@ -159,9 +159,9 @@ static bool is_for_own_cluster(const struct gateways *gs, slice subject)
     return slice_eq_str(slice_make(subject.ptr + MAPPED_REPLY_CLUSTER, MAPPED_REPLY_HASH), gs->cluster.text);
 }
 
-/* Returns the route that forwards a `_GR_.` reply within this cluster, or NULL if it is published here. */
-static struct route *route_of_reply(const struct gateways *gs, const struct origin *from, struct account *a,
-                                    slice subject)
+/* Returns the route to the server that a `_GR_.` reply names, or NULL if the reply is published here. */
+static struct route *route_for_mapped_reply(const struct gateways *gs, const struct origin *from,
+                                            struct account *a, slice subject)
 {
     slice server = slice_make(subject.ptr + MAPPED_REPLY_SERVER, MAPPED_REPLY_HASH);
     return from->from != FROM_GATEWAY || slice_eq_str(server, gs->server.text)
@@ -176,7 +176,7 @@ bool gateways_route_mapped_reply(struct gateways *gs, struct delivery *d, struct
         return false;
     if (!is_for_own_cluster(gs, m->subject))
         return true; /* The response is for another cluster, and is dropped. */
-    struct route *route = route_of_reply(gs, from, a, m->subject);
+    struct route *route = route_for_mapped_reply(gs, from, a, m->subject);
     if (route != NULL) {
         delivery_send(d, from, a, &route->link.peer, m);
         return true;
@@ -194,17 +194,17 @@ static void survey_gateway(struct delivery *d, const struct origin *, struct acc
 {
     struct delivery_peer *to = (struct delivery_peer *)sub->target;
     struct gateway *g =
-        to->answers ? gateway_of_reply(d->host->gateways_ctx, subject) : gateway_of(link_of_peer(to));
+        to->answers ? gateway_for_mapped_reply(d->host->gateways_ctx, subject) : gateway_of(link_of_peer(to));
     if (g != NULL)
         receivers_survey_peer(d, a, &g->link.peer, subject, s);
 }
 
-static void survey_mapped_reply(struct delivery *d, const struct origin *from, struct account *a,
-                                slice subject, struct survey *s)
+static void survey_reply_from_gateway(struct delivery *d, const struct origin *from, struct account *a,
+                                      slice subject, struct survey *s)
 {
     if (!is_for_own_cluster(d->host->gateways_ctx, subject))
         return;
-    struct route *route = route_of_reply(d->host->gateways_ctx, from, a, subject);
+    struct route *route = route_for_mapped_reply(d->host->gateways_ctx, from, a, subject);
     struct origin answer = *from;
     answer.answer = true;
     if (route != NULL)
@@ -214,10 +214,10 @@ static void survey_mapped_reply(struct delivery *d, const struct origin *from, s
 }
 
 const struct delivery_ops gateway_delivery_ops = {.send = send_message,
-                                                  .note = link_note_to_peer,
+                                                  .note = link_send_note_to_peer,
                                                   .send_train = send_train,
                                                   .survey = survey_gateway,
-                                                  .survey_mapped_reply = survey_mapped_reply};
+                                                  .survey_mapped_reply = survey_reply_from_gateway};
 
 /* ---- from the peer ---- */
 

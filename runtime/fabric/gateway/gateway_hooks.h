@@ -1,4 +1,4 @@
-/* gateway_hooks.h: what fabric.c and the leaf nodes call. gateways.h has the terms and thread rules. */
+/* gateway_hooks.h: gateway functions for fabric.c and leaf nodes. See gateways.h for the thread rules. */
 #ifndef FABRIC_GATEWAY_HOOKS_H
 #define FABRIC_GATEWAY_HOOKS_H
 
@@ -17,7 +17,7 @@ void gateways_gossip_to_route(struct gateways *gs, struct route *to, struct touc
 /* [the route's loop] Handles gossip about another cluster, or about the peer's JetStream cluster ID. */
 void gateways_on_route_gossip(struct gateways *gs, struct route *from, const struct codec_info *info);
 
-/* Returns an empty state for gateway_account_free to free. */
+/* Returns an account's empty gateway state. The caller frees it with gateway_account_free. */
 struct gateway_account *gateway_account_new(struct env *env);
 void gateway_account_free(struct gateway_account *a);
 /* The sublists' hooks for local and remote subscriptions. They advertise changes on inbound gateways. */

@@ -1,19 +1,19 @@
-/* Keeps a server from forwarding JetStream's messages to two JetStreams that were founded apart, because both
- * would carry out each request. JetStream's cluster ID (cluster_id.c) tells them apart.
+/* Keeps a server from forwarding JetStream messages to two JetStreams that were founded separately, because
+ * both would execute each request. Their cluster IDs (cluster_id.c) distinguish them.
  *
- * A server states its own ID to its routes, as gossip about its own cluster. In each INFO to a gateway it
- * states its *local* ID: its own, or else the one on which its routes agree. The statement is the
- * gateway_cmd_payload, which the Go server ignores in both places.
+ * A server sends its own ID to its routes, as gossip about its own cluster. Each INFO to a gateway has its
+ * *local* ID: its own, or else the one on which its routes agree. Both use the gateway_cmd_payload field,
+ * which the Go server ignores there.
  *
  * Messages leave only on outbound connections, so the dialling side decides, before it sends CONNECT and
  * whenever an ID changes. A peer is *foreign* if its ID differs from the local one or, without a local one,
  * from that of the oldest outbound connection. Clusters with different system accounts share no API requests,
  * so their IDs are not compared.
  *
- * While an ID is missing, a peer is *disjoint* if its meta group has another lowest and another highest
- * member. It gets no client's request. The servers' own traffic passes, so blank groups can merge, and a
- * member that lags can catch up. A server without a local ID that reaches two JetStreams cannot know which
- * its clients mean, so both count as disjoint, and the requests get no responders. */
+ * While an ID is missing, a peer is *disjoint* if both the lowest and the highest member of its meta group
+ * differ from ours. It gets no requests from clients. The servers' own traffic passes, so that empty meta
+ * groups can merge and a lagging member can catch up. If a server without a local ID reaches two JetStreams,
+ * it cannot know which one its clients mean. Both then count as disjoint, and requests get no responders. */
 #include "fabric/gateway/gateway_private.h"
 
 #define ID_TEXT(id) (int)sizeof(id), (const char *)&(id)
@@ -74,8 +74,8 @@ static bool are_disjoint(uint64_t ours, uint64_t theirs)
     return ours != 0 && theirs != 0 && (uint32_t)ours != (uint32_t)theirs && ours >> 32 != theirs >> 32;
 }
 
-/* Returns another outbound connection that leads to a different JetStream, or NULL. */
-static const struct gateway *gateway_to_other_jetstream(const struct gateway_set *set, uint64_t id)
+/* Returns an outbound gateway whose JetStream cluster ID is known and differs from `id`, or NULL. */
+static const struct gateway *find_gateway_with_other_cluster_id(const struct gateway_set *set, uint64_t id)
 {
     for (size_t i = 0; id != 0 && set != NULL && i < set->count; i++) {
         uint64_t other = atomic_load(&set->gateways[i]->cluster_id);
@@ -91,7 +91,7 @@ static void note_if_foreign(struct gateway *g)
 {
     const struct gateway_set *set = gateways_now(gateways_of(g));
     uint64_t ours = local_id(gateways_of(g)), theirs = atomic_load(&g->cluster_id);
-    const struct gateway *rival = ours == 0 ? gateway_to_other_jetstream(set, theirs) : NULL;
+    const struct gateway *rival = ours == 0 ? find_gateway_with_other_cluster_id(set, theirs) : NULL;
     bool disjoint =
         rival != NULL || ((ours == 0 || ours != theirs) &&
                           are_disjoint(atomic_load(&gateways_of(g)->members), atomic_load(&g->members)));

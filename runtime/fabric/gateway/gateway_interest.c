@@ -28,9 +28,9 @@ static struct account *account_of(const struct gateway *g, slice name)
     return accounts_find(accounts_now(g->link.params->accounts), name);
 }
 
-/* Returns the account's record, and creates it if needed. Returns NULL if no more unloaded accounts can be
- * held. The caller holds the gateway's lock. */
-static struct remote_interest *find_or_add(struct gateway *g, slice account, enum interest_mode mode)
+/* Returns the peer's interest in the account, and creates the record if needed. Returns NULL at the limit of
+ * records for accounts that are not loaded here. The caller holds the gateway's lock. */
+static struct remote_interest *find_or_add_interest(struct gateway *g, slice account, enum interest_mode mode)
 {
     struct remote_interest *h = find(g, account);
     if (h != NULL)
@@ -64,7 +64,7 @@ static struct sub *make_sub(struct gateway *g, slice subject, slice queue, slice
 {
     struct sub *sub = sub_new(subject, queue, key, (struct sub_target *)&g->link.peer);
     if (sub == NULL) {
-        link_no_memory_here(&g->link);
+        link_close_out_of_memory(&g->link);
         return NULL;
     }
     delivery_set_kind(sub, DELIVERY_ROUTE);
@@ -106,7 +106,7 @@ static void add(struct gateway *g, struct remote_interest *h, struct sub *sub)
         sid_map_remove(&g->subs, sub);
         sub_free(sub);
         if (h->account != NULL) /* held_add records what it could not hold. */
-            link_no_memory_here(&g->link);
+            link_close_out_of_memory(&g->link);
     }
 }
 
@@ -173,7 +173,7 @@ void gateway_on_interest(struct link *l, const struct codec_fabric_interest *in,
     bool plain = in->queue.len == 0;
     pthread_mutex_lock(&g->lock);
     struct remote_interest *h =
-        plain && gained ? find(g, in->account) : find_or_add(g, in->account, INTEREST_OPTIMISTIC);
+        plain && gained ? find(g, in->account) : find_or_add_interest(g, in->account, INTEREST_OPTIMISTIC);
     if (h != NULL && h->mode == INTEREST_NONE && !plain && gained)
         h->mode = INTEREST_OPTIMISTIC;
     pthread_mutex_unlock(&g->lock);
@@ -219,7 +219,7 @@ void gateway_on_account(struct link *l, slice account, bool gained)
     if (!g->registered)
         return;
     pthread_mutex_lock(&g->lock);
-    struct remote_interest *h = gained ? find(g, account) : find_or_add(g, account, INTEREST_NONE);
+    struct remote_interest *h = gained ? find(g, account) : find_or_add_interest(g, account, INTEREST_NONE);
     if (h != NULL) {
         adverts_free(&h->misses);
         set_again(g, h, gained);
@@ -234,7 +234,8 @@ void gateway_on_account(struct link *l, slice account, bool gained)
 void gateway_on_all_subs_command(struct gateway *g, slice account, bool ended)
 {
     pthread_mutex_lock(&g->lock);
-    struct remote_interest *h = ended ? find(g, account) : find_or_add(g, account, INTEREST_TRANSITIONING);
+    struct remote_interest *h =
+        ended ? find(g, account) : find_or_add_interest(g, account, INTEREST_TRANSITIONING);
     if (h != NULL) {
         h->mode = ended ? INTEREST_ONLY : INTEREST_TRANSITIONING;
         if (ended) {

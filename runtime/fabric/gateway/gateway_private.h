@@ -224,7 +224,7 @@ slice gateways_statement(const struct gateways *gs, uint8_t room[GATEWAY_STATEME
 void gateways_state_to_route(struct gateways *gs, struct route *to, struct touched *t);
 /* [its loop] Records the ID in an outbound connection's INFO. */
 void gateway_check_identity(struct gateway *g, const struct codec_info *info);
-/* [any loop, online] Compares the JetStream IDs of the outbound connections again, after a change. */
+/* [any loop, online] Compares the JetStream cluster IDs of the outbound gateways after one has changed. */
 void gateways_recheck_jetstream_ids(struct gateways *gs);
 
 /* ---- gateway_advertise.c ---- */

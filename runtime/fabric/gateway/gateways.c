@@ -46,7 +46,7 @@ static void publish_set(struct gateways *gs, struct gateway_set *set, struct gat
         epoch_retire(r, &old->dead, free_set);
 }
 
-/* Also allocates the smaller set that the gateway's removal will need. The caller holds the lock. */
+/* Adds the gateway to the set, and allocates a spare set for its later removal. The caller holds the lock. */
 static void add_to_set(struct gateways *gs, struct gateway *g)
 {
     const struct gateway_set *old = atomic_load_explicit(&gs->set, memory_order_relaxed);
@@ -97,7 +97,7 @@ bool gateways_register(struct gateway *g)
     const struct gateway_set *set = atomic_load_explicit(&gs->set, memory_order_relaxed);
     g->registered = !(gateway_outbound(g) && has_outbound(set, g->name));
     if (g->registered) {
-        link_join_surveys(&g->link);
+        link_register_for_surveys(&g->link);
         add_to_set(gs, g);
     }
     if (gateway_outbound(g) && reaches_all_configured(gs))
@@ -205,7 +205,7 @@ struct gateways *gateways_new(const struct gateways_options *o, struct fabric *f
     atomic_init(&gs->next_gid, 1);
     pthread_mutex_init(&gs->lock, NULL);
     gs->listener = net_listener_new(o->params.loops, &handler, gs);
-    net_listener_set_guard(gs->listener, o->params.guard);
+    net_listener_set_accept_guard(gs->listener, o->params.guard);
     o->params.delivery->gateways = gateways_optimistic;
     o->params.delivery->gateways_ctx = gs;
     atomic_store(&o->params.delivery->gateways_open_by, INT64_MAX);

@@ -1,6 +1,6 @@
-/* The hub's names for this server's accounts. A request that has passed an import names its account in the
- * Nats-Request-Info header. Toward the hub, that must be the hub's account to which ours is bound
- * (docs/spec/fabric.md 5.12). A hub lets a leaf node name no other account there. */
+/* Translates account names in the Nats-Request-Info header, which a service import adds to a request. Toward
+ * the hub, the header must name the hub's account to which the local one is bound (docs/spec/fabric.md 5.12).
+ * A hub accepts no other account name from a leaf node. */
 #include "fabric/leaf/leaf_private.h"
 
 #include "base/must.h"
@@ -101,7 +101,7 @@ bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *
     return ok;
 }
 
-bool leaf_is_request_info_trusted(const struct leaf *f, slice reply, slice hdr)
+bool leaf_may_trust_client_info_header(const struct leaf *f, slice reply, slice hdr)
 {
     slice value;
     /* A peer that dials in and calls itself a hub is not trusted as one: this server did not choose it. */
@@ -116,7 +116,7 @@ bool leaf_set_account_in_request_info(const struct leaf *f, struct frame_message
     struct message *m = &received->message;
     uint8_t room[CLIENT_INFO_ROOM];
     struct client_info info;
-    if (leaf_is_request_info_trusted(f, m->reply, m->hdr) || !client_info_read(m->hdr, &info, room) ||
+    if (leaf_may_trust_client_info_header(f, m->reply, m->hdr) || !client_info_read(m->hdr, &info, room) ||
         slice_eq(info.account, f->principal.account->name))
         return true;
     info.account = f->principal.account->name;

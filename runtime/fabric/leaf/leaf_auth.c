@@ -94,10 +94,9 @@ static void store_jwt_details(struct leaf *f, const struct leaf_check *c)
         f->jwt = must_copy_as_string(slice_ptr(said->jwt), said->jwt.len);
 }
 
-/* Applies changed permissions. A peer filters messages and interest by the permissions from the handshake,
- * and never sends withheld interest later. So wider permissions need a reconnect, while this side alone
- * enforces narrower ones. The exception is a peer whose forwarding queue can no longer be read: it must learn
- * that, so that it sends its MQTT messages directly. */
+/* Applies changed permissions. The peer filters by the permissions from the handshake, so wider ones need a
+ * reconnect. This server enforces narrower ones by itself, with one exception: if they block the peer's MQTT
+ * forwarding queue, it reconnects too, so that the peer sends its MQTT messages directly instead. */
 static void apply_changed_permissions(struct leaf *f, const struct leaf_rules *before)
 {
     const bool loses_queues = f->mqtt.peer_follows &&
@@ -424,15 +423,14 @@ static bool check_websocket_pin(struct leaf *f)
     return false;
 }
 
-/* Applies only to accepted connections. Returns false if it has closed the connection. */
-static bool close_unless_ca_is_trusted(struct leaf *f)
+/* Closes an accepted connection whose peer's CA is no longer trusted, and then returns false. */
+static bool keep_open_if_peer_ca_trusted(struct leaf *f)
 {
     struct leaf_nodes *n = leaf_nodes_of(f);
     if (f->link.websocket)
-        return link_close_unless_ca_is_trusted(&f->link,
-                                               client_settings(n->options.client_host)->upgrade->tls);
+        return link_check_ca_still_trusted(&f->link, client_settings(n->options.client_host)->upgrade->tls);
     struct leaf_inbound_state *now = leaf_inbound_state_use(n);
-    bool stays = link_close_unless_ca_is_trusted(&f->link, now->inbound.tls);
+    bool stays = link_check_ca_still_trusted(&f->link, now->inbound.tls);
     leaf_inbound_state_drop(now);
     return stays;
 }
@@ -453,7 +451,7 @@ static void end_delay(void *ctx)
 void leaf_authenticate(struct leaf *f, struct leaf_check *c)
 {
     const struct codec_leaf_connect *said = &c->connect;
-    if (!check_websocket_pin(f) || !close_unless_ca_is_trusted(f)) {
+    if (!check_websocket_pin(f) || !keep_open_if_peer_ca_trusted(f)) {
         free(c);
         return;
     }
@@ -513,7 +511,7 @@ void leaf_reauthenticate(struct leaf *f)
         review_dialled(f, t);
         return;
     }
-    if (!check_websocket_pin(f) || !close_unless_ca_is_trusted(f))
+    if (!check_websocket_pin(f) || !keep_open_if_peer_ca_trusted(f))
         return;
     /* `c` is NULL while a check is running. */
     enum principal_review r = c == NULL ? PRINCIPAL_CURRENT : review(f, c, t);

@@ -1,9 +1,9 @@
 /* Finds out which of a server's hubs is the one whose JetStream it extends, for MQTT's forwarding queues.
  *
  * A connection to that hub is an *extension*: both ends have the same $MQTT_msgs, whose leader may run on
- * either side. So it carries the markers (mqtt/delivery/forward.h) and the bridges (mqtt/delivery/bridge.h).
- * The dialling server decides this for the connection's lifetime, and says so in its CONNECT. If it later
- * learns better, it dials again. */
+ * either side. MQTT sends its markers (mqtt/delivery/forward.h) and bridges (mqtt/delivery/bridge.h) over it.
+ * The dialling server decides this for the connection's lifetime, and says so in its CONNECT. If the decision
+ * proves wrong, it reconnects. */
 #include "fabric/leaf/leaf_private.h"
 
 #include <stdio.h>
@@ -15,8 +15,8 @@ bool leaf_may_extend_hub_jetstream(const struct leaf_nodes *n)
            (o->is_apart == NULL || !o->is_apart(o->joins_ctx));
 }
 
-/* Returns whether this connection's remote lists the first URL of a remote of the system account. */
-static bool shares_url_with_system_account_remote(const struct leaf *f)
+/* Returns whether this remote's URLs include the first URL of a remote for the system account. */
+static bool shares_url_with_system_remote(const struct leaf *f)
 {
     const struct account *system = accounts_system(accounts_now(f->link.params->accounts));
     const struct leaf_remote *own = leaf_remote_of(f);
@@ -31,12 +31,12 @@ static bool shares_url_with_system_account_remote(const struct leaf *f)
 
 static bool leads_to_hub_of_system_account(const struct leaf *f)
 {
-    return shares_url_with_system_account_remote(f) ||
+    return shares_url_with_system_remote(f) ||
            (f->cluster[0] != '\0' && strcmp(f->cluster, leaf_nodes_of(f)->system_cluster) == 0) ||
-           leaf_has_system_link(f, delivery_on(f->link.params->delivery, f->link.conn.loop));
+           leaf_has_system_account_link(f, delivery_on(f->link.params->delivery, f->link.conn.loop));
 }
 
-/* Equal, non-empty domains prove that this server extends the peer's JetStream. */
+/* Both ends must have the same domain. If it is empty, the peer must also be the system account's hub. */
 static bool extends_jetstream_of_peer(const struct leaf *f)
 {
     const struct leaf_nodes *n = leaf_nodes_of(f);
@@ -50,10 +50,11 @@ void leaf_extension_decide_at_handshake(struct leaf *f, slice domain)
     f->is_extension = extends_jetstream_of_peer(f);
 }
 
-/* Closes the connections for which `extends_jetstream_of_peer` has proved wrong, so that they are dialled
- * again. A hub that has vanished from the system account may come back, so its connection stays. So does one
- * to a Go server, which has no forwarding queues. */
-static void redial_hubs_with_wrong_extension_flag(const struct leaf_nodes *n)
+/* Closes each connection whose `is_extension` flag, set at the handshake, has proved wrong, so that it is
+ * dialled again. If the flag is set, the connection stays open in two cases: the system account's connection
+ * to the hub is only down and may return, or the hub is a Go server, which has no forwarding queues for the
+ * flag to affect. */
+static void redial_misclassified_hub_links(const struct leaf_nodes *n)
 {
     for (const struct leaf_dial *d = n->dials; d != NULL; d = d->next) {
         struct leaf *f = d->leaf;
@@ -71,12 +72,12 @@ void leaf_extension_on_system_login(struct leaf *f, slice domain)
     if (!slice_eq(domain, n->options.info.domain))
         n->has_met_other_domain = true;
     snprintf(n->system_cluster, sizeof n->system_cluster, "%s", f->cluster);
-    redial_hubs_with_wrong_extension_flag(n);
+    redial_misclassified_hub_links(n);
 }
 
 void leaf_extension_on_peer_subscription(const struct leaf *f, slice subject)
 {
     if (f->link.dial != NULL && slice_starts(subject, SLICE_LIT("$SYS.REQ.SERVER.")) &&
         atomic_load(&f->principal.account->system))
-        redial_hubs_with_wrong_extension_flag(leaf_nodes_of(f));
+        redial_misclassified_hub_links(leaf_nodes_of(f));
 }

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 
 /* Returns whether the subject may be part of a train. Subjects with special handling begin with $ or _. */
-static bool is_ordinary(slice subject)
+static bool is_application_subject(slice subject)
 {
     return subject.len > 0 && subject.ptr[0] != '$' && subject.ptr[0] != '_';
 }
@@ -30,22 +30,22 @@ static bool has_single_inbox_subscription(const struct leaf *f, struct sub *cons
     return found;
 }
 
-/* Returns whether the subject lies in the shared inbox, and the peer has only subscriptions that are too wide
- * for it (permissions_inbox_may_be_foreign). */
-static bool is_too_wide_for_inbox(struct delivery *d, struct leaf *f, struct account *a, slice subject)
+/* Returns whether the subject may be another user's inbox, and all of the peer's matching subscriptions are
+ * too broad to be allowed to receive it (permissions_inbox_may_be_foreign). */
+static bool must_withhold_inbox(struct delivery *d, struct leaf *f, struct account *a, slice subject)
 {
     if (!permissions_inbox_may_be_foreign(leaf_rules_user(leaf_rules_of(f)), subject) ||
         !slice_starts(reply_prefix_strip(subject), SLICE_LIT("_INBOX")) ||
         (leaf_hardening(f)->ignore_reads && !permissions_have_grants(leaf_rules_user(leaf_rules_of(f)))))
         return false;
-    const struct sublist_result *r = delivery_match_nested(d, a, subject);
+    const struct sublist_result *r = delivery_match_while_delivering(d, a, subject);
     bool found = has_single_inbox_subscription(f, r->plain, r->plain_count);
     for (uint32_t i = 0; !found && i < r->group_count; i++)
         found = has_single_inbox_subscription(f, r->groups[i].members, r->groups[i].count);
     return !found;
 }
 
-/* Each queue group of the frame has passed delivery_ops.accepts, so only the first is checked here. */
+/* Permissions are checked only for the first queue group, as delivery_ops.accepts has allowed each one. */
 bool leaf_peer_may_receive(struct delivery *d, struct account *a, const struct delivery_frame *to,
                            const struct message *m)
 {
@@ -53,7 +53,7 @@ bool leaf_peer_may_receive(struct delivery *d, struct account *a, const struct d
     slice topic = leaf_rules_topic(m);
     slice queue = to->group_count > 0 ? to->groups[0] : SLICE_EMPTY;
     bool allowed = !leaf_withholds_mqtt_state(f, d, m->subject, topic) &&
-                   !is_too_wide_for_inbox(d, f, a, m->subject) &&
+                   !must_withhold_inbox(d, f, a, m->subject) &&
                    leaf_may_get(f, m->subject, queue, topic, d->loop->now);
     if (!allowed)
         leaf_withhold(f, d, a, m->subject, queue, topic);
@@ -102,7 +102,7 @@ static bool authorize_and_send(struct delivery *d, struct origin *from, struct a
     return leaf_send_frame(d, from, a, to, error != NULL ? error : m);
 }
 
-/* A stamp (stamp.h) does not count toward the max_payload of a midge server. */
+/* Sends `m`, without its stamp (stamp.h) if that exceeds a Go peer's max_payload. midge peers accept it. */
 static bool send_message(struct delivery *d, struct origin *from, struct account *a,
                          const struct delivery_frame *to, struct message *m)
 {
@@ -113,7 +113,7 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     struct stamped room;
     const bool sent =
         authorize_and_send(d, from, a, to, frame_strip_stamp_if_too_large(&f->link, m, (size_t)limit, &room));
-    stamp_release(&room);
+    stamp_free_message_copy(&room);
     return sent;
 }
 
@@ -137,7 +137,7 @@ static size_t send_train(struct delivery *d, struct origin *, struct account *a,
         const struct train_item *m = &train.items[count];
         bool known = count > 0 && slice_eq(m->subject, train.items[0].subject);
         if (m->reply.len > 0 || m->payload.len > most ||
-            !(known || (is_ordinary(m->subject) &&
+            !(known || (is_application_subject(m->subject) &&
                         leaf_may_get(f, m->subject, SLICE_EMPTY, SLICE_EMPTY, d->loop->now))))
             break;
     }
@@ -147,7 +147,7 @@ static size_t send_train(struct delivery *d, struct origin *, struct account *a,
 }
 
 const struct delivery_ops leaf_delivery_ops = {.send = send_message,
-                                               .note = link_note_to_peer,
+                                               .note = link_send_note_to_peer,
                                                .send_train = send_train,
                                                .accepts = accepts,
                                                .has_imported = leaf_peer_has_applied_import,
@@ -189,15 +189,15 @@ static bool requester_may_publish(void *ctx, slice subject)
     return leaf_peer_may_publish(&r->leaf->link, codec_out_slice(&related));
 }
 
-/* Returns whether the message is a dead letter that can be checked against the user's permissions. A consumer
- * of another domain checks its own signature instead. */
-static bool checks_dead_letter(struct leaf *f, const struct message *m)
+/* Returns whether the message is a dead letter of this account and domain, so that the leaf node's user must
+ * pass targets_allow_dead_letter. A consumer in another domain verifies the signature instead. */
+static bool must_authorize_dead_letter(struct leaf *f, const struct message *m)
 {
     return f->principal.perms != NULL && m->hdr.len > 0 &&
            targets_is_local_dead_letter(m, f->principal.account->name, leaf_nodes_of(f)->options.info.domain);
 }
 
-/* A hub passes on the dead letters of all its sites, and checks none that names another domain. */
+/* A hub forwards dead letters for other domains unchecked, so those from a hub count as unverified. */
 static bool is_dead_letter_from_hub(const struct link *l, slice hdr)
 {
     return hdr.len > 0 && l->peer.spoke && targets_is_dead_letter(hdr);
@@ -210,8 +210,8 @@ static bool leads_to_api(const struct leaf *f, slice reply)
            api_guard_reaches_api(d, f->principal.account, reply);
 }
 
-/* Returns whether the message may name further subjects to authorize (targets.h). `subject` is mapped. */
-static bool has_targets(const struct leaf *f, slice subject, slice reply, slice hdr, slice data)
+/* Returns whether the message may have targets to authorize (targets.h). `subject` is already mapped. */
+static bool may_have_targets(const struct leaf *f, slice subject, slice reply, slice hdr, slice data)
 {
     const struct principal *p = &f->principal;
     if (p->perms == NULL)
@@ -222,10 +222,10 @@ static bool has_targets(const struct leaf *f, slice subject, slice reply, slice 
            (reply.len > 0 && targets_ack_is_pull(data)) ||
            (reply.len > 0 && !targets_reply_is_cached(d, p, share, subject, reply) &&
             !targets_is_server_reply_subject(reply)) ||
-           targets_may_be_api_request(d, p, share, subject);
+           targets_may_need_api_check(d, p, share, subject);
 }
 
-static void drop_reply(struct leaf *f, struct message *m, const char *refusal)
+static void remove_reply_subject(struct leaf *f, struct message *m, const char *refusal)
 {
     if (!f->warned_of_replies)
         link_log(&f->link, LOG_WRN,
@@ -235,12 +235,12 @@ static void drop_reply(struct leaf *f, struct message *m, const char *refusal)
     m->reply = m->mapped_reply = SLICE_EMPTY;
 }
 
-/* Checks the message's targets. d->referral then points to `referral`, and the caller resets it. */
+/* Checks the message's targets. It may point d->referral to `referral`, and the caller must reset that. */
 static bool may_use_targets(struct leaf *f, struct delivery *d, slice sent, struct message *m,
                             struct targets_referral *referral)
 {
     const bool replies_to_api = leads_to_api(f, m->reply);
-    if (!replies_to_api && !has_targets(f, m->subject, m->reply, m->hdr, m->data))
+    if (!replies_to_api && !may_have_targets(f, m->subject, m->reply, m->hdr, m->data))
         return true;
     targets_referral_init(referral);
     struct targets_check check = {.delivery = d,
@@ -253,12 +253,12 @@ static bool may_use_targets(struct leaf *f, struct delivery *d, slice sent, stru
                                   .user = slice_str(f->user),
                                   .label = "Leaf node"};
     if (replies_to_api ? targets_refuse(&check, "reply", m->reply, "it leads to the JetStream API")
-                       : (!checks_dead_letter(f, m) || targets_allow_dead_letter(&check, m->hdr)) &&
+                       : (!must_authorize_dead_letter(f, m) || targets_allow_dead_letter(&check, m->hdr)) &&
                              (m->hdr.len == 0 || !targets_is_published_dead_letter(m) ||
                               targets_allow_dead_letter_domain(&check, m->hdr)) &&
                              targets_allowed(&check, m)) {
         if (check.drops_reply)
-            drop_reply(f, m, check.refusal);
+            remove_reply_subject(f, m, check.refusal);
         d->referral = referral;
         return true;
     }
@@ -302,22 +302,23 @@ static void publish(struct leaf *f, struct delivery *d, struct origin *from, sli
     free(room.hdr.ptr);
 }
 
-bool leaf_frame_has_targets_to_check(const struct origin *from)
+bool leaf_frame_has_referral(const struct origin *from)
 {
     const size_t at = frame_via(from).len > 0;
     return at < from->group_count && slice_starts(from->groups[at], SLICE_LIT(PEERS_REFERRED));
 }
 
-/* Publishes the request, unless a stream would store a target that the peer has referred to this server. */
-static void check_delegated_targets_and_publish(struct leaf *f, struct delivery *d, struct origin *from,
-                                                slice sent, struct message *m)
+/* Publishes the request, unless a stream, mapping or import here would capture one of the subjects that the
+ * peer has asked this server to check, such as the reply subject. */
+static void check_referral_and_publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
+                                       struct message *m)
 {
     struct targets_referral referral = {.count = 0};
     if (d->referral != NULL)
         referral.reading = d->referral->reading;
     struct targets_check check = {
         .delivery = d, .principal = &f->principal, .leaf_subject = sent, .referral = &referral};
-    if (!targets_allow_referral(&check, from, m)) {
+    if (!targets_is_referral_allowed(&check, from, m)) {
         link_log(&f->link, LOG_ERR, "Publish Violation: a request was dropped - User \"%s\" (%s)", f->user,
                  check.refusal);
         return;
@@ -327,7 +328,8 @@ static void check_delegated_targets_and_publish(struct leaf *f, struct delivery 
     d->referral = NULL;
 }
 
-/* A stamp does not count toward max_payload, because the peer does not know this side's limit. */
+/* A stamp header does not count toward the message's size, because the peer's server may have added it
+ * without knowing this side's max_payload. */
 bool leaf_is_within_max_payload(const struct leaf *f, struct message *m)
 {
     if (leaf_size_fits(f, message_size(m), m->hdr.len))
@@ -336,7 +338,7 @@ bool leaf_is_within_max_payload(const struct leaf *f, struct message *m)
     const struct message *plain = stamp_strip_if_too_large(m, f->principal.max_payload, &room);
     const bool is_stamp = message_size(m) - message_size(plain) <= f->link.header_allowance &&
                           leaf_size_fits(f, message_size(plain), plain->hdr.len);
-    stamp_release(&room);
+    stamp_free_message_copy(&room);
     return is_stamp || leaf_takes_size(f, message_size(m), m->hdr.len);
 }
 
@@ -348,36 +350,35 @@ static struct origin origin_of(struct link *l)
                            .client = &leaf_of(l)->who};
 }
 
-struct account *leaf_account_of_train(struct link *l, slice, struct origin *from)
+struct account *leaf_get_train_account_and_origin(struct link *l, slice, struct origin *from)
 {
     struct leaf *f = leaf_of(l);
     *from = origin_of(l);
     return f->at != NULL ? f->principal.account : NULL;
 }
 
-bool leaf_admits_to_train(struct link *l, const struct codec_fabric_msg *m, bool known_subject)
+bool leaf_message_may_join_train(struct link *l, const struct codec_fabric_msg *m, bool known_subject)
 {
     const struct principal *p = &leaf_of(l)->principal;
     const struct share *share = account_share(p->account);
     return !stamp_is_enabled_for_account(share) && leaf_size_fits(leaf_of(l), m->size, m->hdr_size) &&
            !is_dead_letter_from_hub(l, slice_first(m->payload, m->hdr_size)) &&
-           leaf_is_request_info_trusted(leaf_of(l), m->reply, slice_first(m->payload, m->hdr_size)) &&
+           leaf_may_trust_client_info_header(leaf_of(l), m->reply, slice_first(m->payload, m->hdr_size)) &&
            !leads_to_api(leaf_of(l), m->reply) &&
-           !has_targets(leaf_of(l), m->subject, m->reply, slice_first(m->payload, m->hdr_size),
-                        slice_from(m->payload, m->hdr_size)) &&
-           (known_subject || (is_ordinary(m->subject) && leaf_peer_may_publish(l, m->subject) &&
+           !may_have_targets(leaf_of(l), m->subject, m->reply, slice_first(m->payload, m->hdr_size),
+                             slice_from(m->payload, m->hdr_size)) &&
+           (known_subject || (is_application_subject(m->subject) && leaf_peer_may_publish(l, m->subject) &&
                               (share == NULL || share->mappings == NULL ||
                                account_mappings_kind(share->mappings, m->subject) == MAPPING_KEEPS)));
 }
 
 void leaf_publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m)
 {
-    (leaf_frame_has_targets_to_check(from) ? check_delegated_targets_and_publish : publish)(f, d, from, sent,
-                                                                                            m);
+    (leaf_frame_has_referral(from) ? check_referral_and_publish : publish)(f, d, from, sent, m);
 }
 
-static void publish_admitted(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
-                             struct message *m, bool lacks_copy)
+static void publish_plain_or_via_mqtt_hook(struct leaf *f, struct delivery *d, struct origin *from,
+                                           slice sent, struct message *m, bool lacks_copy)
 {
     if (lacks_copy || mqtt_copy_is_announced(m->hdr))
         mqtt_hooks.leaf.publish(f, d, from, sent, m, lacks_copy);
@@ -391,13 +392,14 @@ static void publish_stamped(struct leaf *f, struct delivery *d, struct origin *f
     struct stamped room;
     struct message *stamped = stamp_leaf_message(m->share, m, f->stamp, &room);
     if (stamped != NULL)
-        publish_admitted(f, d, from, sent, stamped, lacks_copy);
+        publish_plain_or_via_mqtt_hook(f, d, from, sent, stamped, lacks_copy);
     else
         link_refuse(&f->link, "Protocol Violation", "out of memory");
-    stamp_release(&room);
+    stamp_free_message_copy(&room);
 }
 
-/* A message that leaf_admits_to_train accepts may skip this function, so a new check belongs in both. */
+/* A message that leaf_message_may_join_train accepts may skip this function, so a new check belongs in both.
+ */
 void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice payload, struct body *body)
 {
     struct leaf *f = leaf_of(l);
@@ -410,7 +412,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     if (f->at == NULL)
         return;
     frame_read(&m, &from, in, payload, body);
-    m.message.number = l->peer.spoke ? peers_take_message_number_from_groups(&from) : 0;
+    m.message.number = l->peer.spoke ? peers_extract_message_number(&from) : 0;
     const bool is_admitted = mqtt_owns_subject(m.message.subject)
                                  ? mqtt_hooks.leaf.admit(f, d, &from, &m.message, &room)
                                  : leaf_is_within_max_payload(f, &m.message) && leaf_may_send(f, &m.message);
@@ -421,7 +423,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
     leaf_note_received(f, &m.message);
     slice via = frame_via(&from);
     from.requeued = (via.len > 0 && l->peer.spoke && is_from_own_cluster(f, via)) ||
-                    leaf_message_duplicates_stream_import(f, &from, m.message.subject);
+                    leaf_will_import_also_deliver_msg(f, &from, m.message.subject);
     frame_count_in(d, f->principal.account, ACCOUNT_LEAFS, &m.message);
     struct codec_out bound = {.grow = array_grow_out};
     if (!leaf_set_account_in_request_info(f, &m, &bound)) {
@@ -441,8 +443,9 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
         if (m.message.subject.len > 0 && may_use_targets(f, d, before, &m.message, &referral))
-            (stamp_is_enabled_for_account(m.message.share) ? publish_stamped : publish_admitted)(
-                f, d, &from, before, &m.message, lacks_copy);
+            (stamp_is_enabled_for_account(m.message.share)
+                 ? publish_stamped
+                 : publish_plain_or_via_mqtt_hook)(f, d, &from, before, &m.message, lacks_copy);
         d->referral = NULL;
     }
     traced_end(&t, d);

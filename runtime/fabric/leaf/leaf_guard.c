@@ -1,5 +1,5 @@
 /* Authorizes a leaf connection's messages in both directions, by its permissions (leaf_rules_private.h) and
- * by the reply subjects that earlier messages have allowed. docs/internals/prefixes.md lists the cases. */
+ * by the reply subjects of requests that have crossed it. docs/internals/prefixes.md lists the cases. */
 #include "account/reply_prefix.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
@@ -36,7 +36,7 @@ static bool rules_allow_to_peer(const struct leaf *f, slice subject)
 static bool is_open(struct leaf *f, struct leaf_open_replies *replies, slice subject, int64_t now)
 {
     outbox_lock(&f->link.conn.out);
-    bool open = leaf_open_replies_use(replies, subject, now);
+    bool open = leaf_open_replies_find_and_touch(replies, subject, now);
     outbox_unlock(&f->link.conn.out);
     return open;
 }
@@ -70,8 +70,8 @@ void leaf_note_received(struct leaf *f, const struct message *m)
 /* ---- MQTT's sessions ---- */
 
 /* Returns whether the peer itself has a leaf connection in the system account to any server of this cluster.
- * The sign is a subscription to the system requests for the peer's server ID. */
-bool leaf_has_system_link(const struct leaf *f, struct delivery *d)
+ * If it has, it subscribes to $SYS.REQ.SERVER subjects with its server ID. */
+bool leaf_has_system_account_link(const struct leaf *f, struct delivery *d)
 {
     struct account *system = accounts_system(accounts_now(f->link.params->accounts));
     char text[sizeof "$SYS.REQ.SERVER..VARZ" + sizeof f->server_id];
@@ -80,30 +80,31 @@ bool leaf_has_system_link(const struct leaf *f, struct delivery *d)
         return false;
     snprintf(text, sizeof text, "$SYS.REQ.SERVER.%s.VARZ", f->server_id);
     const slice subject = slice_str(text), own_prefix = slice_first(subject, subject.len - strlen("VARZ"));
-    const struct sublist_result *r = delivery_match_nested(d, system, subject);
+    const struct sublist_result *r = delivery_match_while_delivering(d, system, subject);
     for (uint32_t i = 0; !found && i < r->plain_count; i++)
         found = leaf_is_sub_from_leaf_node(r->plain[i]) && slice_starts(sub_subject(r->plain[i]), own_prefix);
     return found;
 }
 
-/* Such a peer calls the API through the system account, and needs no permission for it in this account. */
-static bool extends_jetstream(const struct leaf *f, struct delivery *d)
+/* A peer that extends this JetStream calls the API in the system account, so it needs no permission here. */
+static bool peer_extends_our_jetstream(const struct leaf *f, struct delivery *d)
 {
-    return leaf_rules_same_domain(leaf_rules_of(f)) && leaf_has_system_link(f, d);
+    return leaf_rules_same_domain(leaf_rules_of(f)) && leaf_has_system_account_link(f, d);
 }
 
-/* A cluster with MQTT streams of its own does not extend the hub, even with a link in the system account. */
+/* A leaf cluster with its own MQTT streams has a separate JetStream, even with a link in the system account.
+ */
 bool leaf_shares_jetstream(struct delivery *d, const struct delivery_peer *to)
 {
     const struct leaf *f = leaf_of(link_of_peer(to));
-    return extends_jetstream(f, d) && !mqtt_hooks.leaf.has_cluster_site(f);
+    return peer_extends_our_jetstream(f, d) && !mqtt_hooks.leaf.has_cluster_site(f);
 }
 
 static bool hides_mqtt_state(const struct leaf *f, struct delivery *d, slice subject, slice topic,
                              bool from_peer)
 {
     return topic.len == 0 && leaf_rules_hides_mqtt_state(leaf_rules_of(f), subject, from_peer) &&
-           !extends_jetstream(f, d);
+           !peer_extends_our_jetstream(f, d);
 }
 
 static struct delivery *delivery_of_connection_loop(const struct leaf *f)
@@ -169,7 +170,7 @@ bool leaf_may_get(struct leaf *f, slice subject, slice queue, slice topic, int64
 bool leaf_withholds_delivery(struct leaf *f, struct delivery *d, struct account *a, const struct message *m)
 {
     if (!leaf_rules_withhold_delivery(leaf_rules_of(f), m) ||
-        (!permissions_have_grants(leaf_rules_user(leaf_rules_of(f))) && extends_jetstream(f, d)))
+        (!permissions_have_grants(leaf_rules_user(leaf_rules_of(f))) && peer_extends_our_jetstream(f, d)))
         return false;
     if (withheld_count(d, a, &f->principal.withheld_logged, DELIVERY))
         link_log(&f->link, LOG_WRN,
@@ -187,7 +188,7 @@ bool leaf_withholds_mqtt_state(const struct leaf *f, struct delivery *d, slice s
 
 bool leaf_denies_mqtt_queues(const struct leaf *f, struct delivery *d)
 {
-    return leaf_rules_deny_mqtt_forwarding_queues(leaf_rules_of(f)) && !extends_jetstream(f, d);
+    return leaf_rules_deny_mqtt_forwarding_queues(leaf_rules_of(f)) && !peer_extends_our_jetstream(f, d);
 }
 
 /* ---- from the peer ---- */
@@ -203,7 +204,7 @@ bool leaf_peer_may_publish(struct link *l, slice subject)
 static bool is_allowed_reply_from_peer(struct leaf *f, slice subject, slice payload)
 {
     return (is_import_reply(subject) || (is_ack(subject) && !slice_starts(payload, SLICE_LIT("+NXT")))) &&
-           leaf_rules_may_allow_reply_from_peer(leaf_rules_of(f), subject) &&
+           leaf_rules_may_peer_reply_on(leaf_rules_of(f), subject) &&
            is_open(f, &f->may_send, subject, f->link.conn.loop->now);
 }
 
@@ -233,8 +234,8 @@ bool leaf_may_send(struct leaf *f, const struct message *m)
         return drop(f, v == LEAF_BAD_TOPIC ? MQTT_TOPIC : BY_REMOTE, subject, topic);
     if (principal_may_respond(&f->principal, &l->conn.out, subject, l->conn.loop->now, true))
         return true;
-    /* A correct peer can send these too, after a reconnect. So the message is
-     * dropped, but the connection stays open. */
+    /* After a reconnect, even a correct peer can send replies and acks that this connection has not seen a
+     * request for. So they are dropped without closing the connection. */
     if (prefixed || is_import_reply(subject) || is_ack(subject) || slice_starts(subject, SLICE_LIT("$LDS.")))
         return drop(f, REPLY, subject, topic);
     if (permissions_is_wildcard_read(subject))

@@ -18,7 +18,7 @@ static void copy_text(char *to, size_t size, slice text)
     snprintf(to, size, "%.*s", LOG_SLICE(text));
 }
 
-/* A cluster's name becomes a field of protocol lines on routes. */
+/* A cluster name with white space would break the protocol lines of routes, in which it is a field. */
 static bool has_white_space(slice name)
 {
     for (size_t i = 0; i < name.len; i++) {
@@ -161,7 +161,7 @@ void leaf_send_first_info(struct leaf *f)
 
 /* ---- binding the peer to its account ---- */
 
-static void store_server_id(struct leaf *f, slice id)
+static void save_peer_server_id(struct leaf *f, slice id)
 {
     if (codec_nkey_is(id, CODEC_NKEY_SERVER))
         copy_text(f->server_id, sizeof f->server_id, id);
@@ -266,7 +266,7 @@ void leaf_admit(struct leaf *f, const struct codec_leaf_connect *c, struct accou
     l->peer.traces = c->protocol >= LINK_TRACES;
     f->link.peer.isolated = o->isolate || c->isolate;
     store_peer_names(f, c->cluster, c->name);
-    store_server_id(f, c->server_id);
+    save_peer_server_id(f, c->server_id);
     f->domain_hash = c->domain.len > 0 && slice_eq(c->name, c->server_id) ? hash_bytes(c->domain, 0) : 0;
     if (c->cluster.len > 0 && !slice_eq(c->cluster, c->name) &&
         codec_nkey_is(c->server_id, CODEC_NKEY_SERVER))
@@ -425,7 +425,7 @@ static void on_first_hub_info(struct leaf *f, const struct codec_info *info)
     if (!bind_account_or_refuse(f, a))
         return;
     store_peer_names(f, info->cluster, info->server_name);
-    store_server_id(f, info->server_id);
+    save_peer_server_id(f, info->server_id);
     leaf_extension_decide_at_handshake(f, info->domain);
     f->headers = info->headers && leaf_nodes_of(f)->options.info.headers;
     f->peer_max_payload = info->max_payload;

@@ -1,11 +1,11 @@
-/* leaf_hooks.h: what fabric.c calls in the leaf nodes. leaf_nodes.h has the terms and thread rules. */
+/* leaf_hooks.h: leaf node functions for fabric.c. leaf_nodes.h has the terms and thread rules. */
 #ifndef FABRIC_LEAF_HOOKS_H
 #define FABRIC_LEAF_HOOKS_H
 
 #include "fabric/leaf/leaf_nodes.h"
 #include "fabric/route/route.h"
 
-/* Returns an empty state for leaf_account_free to free. */
+/* Returns an account's empty leaf node state. The caller frees it with leaf_account_free. */
 struct leaf_account *leaf_account_new(struct env *env);
 void leaf_account_free(struct leaf_account *a);
 /* [under the sublist's lock] Calls `fn` for each leaf cluster ("_": no cluster) with this interest, with

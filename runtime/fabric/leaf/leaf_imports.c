@@ -1,13 +1,13 @@
-/* Applies an import once although both ends have it, and the site links both the importer and the exporter.
+/* Prevents duplicates when a leaf node and its hub have the same import, and both accounts are connected.
  *
  * A message then crosses twice: in the importer's account, and in the exporter's. The frame in the importer's
- * account carries a *mark*, a pseudo-group with a hash of the exporter and of its subject for the message.
- * The receiver of a mark does not apply that service import again, or leaves the plain subscribers to that
- * stream import.
+ * account carries an *import mark*: a pseudo queue group with a hash of the exporter and the subject there.
+ * The server that receives the mark skips that service import. For a stream import it skips the non-queue
+ * subscribers, because they get the message through the import.
  *
- * Only the site, which dials, is sure to have both connections on one server. So the hub marks every import
- * and believes every mark, whereas the site does either only if its exporter's connection lets the message
- * pass. A mark names the exporter as the hub does. Go servers get no marks. */
+ * Only the dialling server is sure to have both connections. So the hub always writes and honors marks, while
+ * the dialling server does so only if the exporter's connection permits the message. A mark uses the hub's
+ * name for the exporter. Go servers get no marks. */
 #include "fabric/leaf/leaf_private.h"
 
 #include "account/share.h"
@@ -45,10 +45,10 @@ static bool permissions_allow_subject_on_link(const struct leaf *f, slice subjec
                    : leaf_rules_from_peer(leaf_rules_of(f), subject, SLICE_EMPTY) == LEAF_ALLOW;
 }
 
-/* Returns the pseudo queue group that says that an import was applied, or an empty slice if the message does
- * not also cross in the exporter's account. */
-static slice mark_of(const struct leaf *f, const struct account *exporter, slice subject, bool to_peer,
-                     char text[LEAF_IMPORT_MARK])
+/* Returns the pseudo queue group that tells the peer to skip this import (see the top of this file). Returns
+ * an empty slice if the message does not also cross a leaf connection in the exporter's account. */
+static slice format_mark_to_skip_import(const struct leaf *f, const struct account *exporter, slice subject,
+                                        bool to_peer, char text[LEAF_IMPORT_MARK])
 {
     if (exporter->system || exporter == f->principal.account || subject.len == 0)
         return SLICE_EMPTY;
@@ -75,17 +75,20 @@ struct marking {
     size_t count;
 };
 
-/* Adds to the frame that this service import was applied, and those that the exporter applies in turn. */
-static void add_applied_service_import(struct marking *m, const struct service_import *im, slice subject,
-                                       unsigned depth)
+/* Adds to m->room the import mark that makes the peer skip this service import. Then does the same for each
+ * import of the exporter that the subject matches. */
+static void make_peer_skip_service_imports(struct marking *m, const struct service_import *im, slice subject,
+                                           unsigned depth)
 {
     SCOPED_OUT text = {.grow = array_grow_out};
     slice there = import_exporter_subject(im, subject, &text);
     if (m->count < PASSED_IMPORTS_MAX)
-        m->count += mark_of(m->leaf, im->exporter->account, there, true, m->room->texts[m->count]).len > 0;
+        m->count +=
+            format_mark_to_skip_import(m->leaf, im->exporter->account, there, true, m->room->texts[m->count])
+                .len > 0;
     for (size_t i = 0; there.len > 0 && depth < CHAIN_MAX && i < im->exporter->service_count; i++) {
         if (codec_subject_matches(im->exporter->services[i].local, there))
-            add_applied_service_import(m, &im->exporter->services[i], there, depth + 1);
+            make_peer_skip_service_imports(m, &im->exporter->services[i], there, depth + 1);
     }
 }
 
@@ -98,12 +101,13 @@ void leaf_add_applied_imports_to_frame(struct delivery *d, const struct leaf *f,
     if (passed == NULL || f->link.header_allowance == 0)
         return;
     if (passed->exporter != NULL)
-        m.count += mark_of(f, passed->exporter, passed->subject, true, room->texts[0]).len > 0;
+        m.count +=
+            format_mark_to_skip_import(f, passed->exporter, passed->subject, true, room->texts[0]).len > 0;
     for (size_t i = 0; i < passed->service_count; i++) {
         const struct service_import *im = passed->services[i];
-        /* The list also has the imports of messages that this one has caused, so subjects must match. */
+        /* `passed` also has imports of messages published during this delivery, so match the subject. */
         if (im->importer->account == f->principal.account && codec_subject_matches(im->local, subject))
-            add_applied_service_import(&m, im, subject, 1);
+            make_peer_skip_service_imports(&m, im, subject, 1);
     }
     const size_t count = m.count;
     if (count == 0)
@@ -117,7 +121,7 @@ void leaf_add_applied_imports_to_frame(struct delivery *d, const struct leaf *f,
 
 /* ---- from the peer ---- */
 
-static bool frame_names_applied_imports(const struct origin *from)
+static bool has_import_mark(const struct origin *from)
 {
     return from->group_count > 0 && slice_starts(from->groups[from->group_count - 1], SLICE_LIT(MARK_PREFIX));
 }
@@ -125,10 +129,10 @@ static bool frame_names_applied_imports(const struct origin *from)
 bool leaf_peer_has_applied_import(const struct origin *from, const struct account *exporter, slice subject)
 {
     char text[LEAF_IMPORT_MARK];
-    if (!frame_names_applied_imports(from))
+    if (!has_import_mark(from))
         return false;
     const struct leaf *f = leaf_of(link_of_peer(from->self));
-    slice mark = mark_of(f, exporter, subject, false, text);
+    slice mark = format_mark_to_skip_import(f, exporter, subject, false, text);
     for (size_t i = 0; mark.len > 0 && i < from->group_count; i++) {
         if (slice_eq(from->groups[i], mark))
             return true;
@@ -136,17 +140,16 @@ bool leaf_peer_has_applied_import(const struct origin *from, const struct accoun
     return false;
 }
 
-bool leaf_message_duplicates_stream_import(const struct leaf *f, const struct origin *from, slice subject)
+bool leaf_will_import_also_deliver_msg(const struct leaf *f, const struct origin *from, slice subject)
 {
-    const struct share *share =
-        frame_names_applied_imports(from) ? account_share(f->principal.account) : NULL;
+    const struct share *share = has_import_mark(from) ? account_share(f->principal.account) : NULL;
     SCOPED_OUT text = {.grow = array_grow_out};
     bool repeats = false;
     for (size_t i = 0; share != NULL && !repeats && i < share->stream_count; i++) {
         const struct stream_import *im = share->streams[i].import;
         text.len = 0;
         repeats = codec_subject_matches(im->local, subject) &&
-                  import_stream_exporter_subject(im, subject, &text) > 0 &&
+                  import_stream_map_to_exporter(im, subject, &text) > 0 &&
                   leaf_peer_has_applied_import(from, im->exporter, codec_out_slice(&text));
     }
     return repeats;

@@ -282,9 +282,10 @@ struct tally {
 /* With fewer remote subscriptions than this, they are walked for each connection instead. */
 enum { TALLY_FROM = 8 };
 
-/* Adds up the subject's remote subscriptions by owner. Returns false if there are fewer than TALLY_FROM. The
- * caller frees `by_owner` in any case. */
-static bool make_tally(const struct leaf_account *a, slice subject, slice queue, struct tally *t)
+/* Adds up the subject's remote subscriptions, separately for each leaf cluster or other owner (owner_of).
+ * Returns false if there are fewer than TALLY_FROM. The caller frees `by_owner` in any case. */
+static bool count_subs_per_cluster_or_link(const struct leaf_account *a, slice subject, slice queue,
+                                           struct tally *t)
 {
     uint64_t hash = hash_of(a, subject, queue), before;
     size_t few = 0;
@@ -422,7 +423,7 @@ static void advertise_to_leafs(struct leaf_account *a, struct epoch_reader *call
     struct tally tally;
     if (a->leafs == NULL)
         return;
-    bool tallied = make_tally(a, subject, queue, &tally);
+    bool tallied = count_subs_per_cluster_or_link(a, subject, queue, &tally);
     notifier_begin(&t, caller);
     for (struct leaf *f = isolated_too ? a->leafs : a->not_isolated; f != NULL;
          f = isolated_too ? f->next : f->next_not_isolated)
@@ -532,7 +533,7 @@ void leaf_advertise(struct leaf *f, slice subject)
     advertise_replayed_subject(f, NULL, subject, SLICE_EMPTY, 0, 1);
 }
 
-void leaf_advertise_connection_interest(struct leaf *f, slice subject)
+void leaf_advertise_subject_to_peer(struct leaf *f, slice subject)
 {
     struct leaf_account *a = f->at->leafs;
     pthread_mutex_lock(&a->lock);
@@ -650,7 +651,7 @@ bool leaf_begin_interest(struct leaf *f)
         return true;
     }
     f->at = at;
-    link_join_surveys(&f->link);
+    link_register_for_surveys(&f->link);
     leaf_choice_begin(f);
     (void)leaf_follow_jetstream(f);
     pthread_mutex_lock(&at->leafs->lock);
@@ -723,7 +724,7 @@ void leaf_follow_streams(struct leaf *f)
     for (struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;) {
         if (!is_link_internal_subject(sub_subject(sub)) &&
             !shadows_follow(&f->shadows, f->principal.account, sub, &f->link.conn.loop->reader))
-            link_no_memory_here(&f->link);
+            link_close_out_of_memory(&f->link);
     }
 }
 
@@ -764,7 +765,7 @@ void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bo
         ok = add_interest(f, in, key, known);
     interest_key_free(&made);
     if (!ok || (is_mqtt && in->queue.len == 0 && !mqtt_hooks.leaf.note_interest(f, in->subject, gained)))
-        link_no_memory_here(l);
+        link_close_out_of_memory(l);
     else if (gained)
         leaf_extension_on_peer_subscription(f, in->subject);
 }

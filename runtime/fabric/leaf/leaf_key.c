@@ -65,7 +65,7 @@ const char *leaf_sign(const struct leaf *f, struct leaf_signature *s)
     if (!nkey_read_seed(d->seed, &seed))
         return d->jwt.len > 0 ? "Credentials file has malformed seed" : "Remote nkey has malformed seed";
     const enum nkey_alg alg = seed.alg;
-    const slice key = nkey_public_text(&seed, s->text),
+    const slice key = nkey_public_text_of_seed(&seed, s->text),
                 sig =
                     nkey_sign_for_purpose(&seed, NKEY_FOR_LEAF, slice_make(f->nonce, sizeof f->nonce), room);
     explicit_bzero(&seed, sizeof seed);

@@ -122,7 +122,7 @@ struct leaf_nodes *leaf_nodes_new(const struct leaf_options *o, struct fabric *f
                                      .needless = leaf_next_attempt,
                                      .connected = leaf_dialled};
     n->listener = net_listener_new(o->params.loops, &handler, n);
-    net_listener_set_guard(n->listener, o->params.guard);
+    net_listener_set_accept_guard(n->listener, o->params.guard);
     replace_inbound_state(n, &o->inbound);
     fabric->leafs = n;
     return n;

@@ -100,13 +100,13 @@ struct leaf_options {
     /* Keeps the system account from extending the peer's JetStream. It is set if this server has no
      * JetStream, and nothing indicates that its cluster has. */
     bool no_extension;
-    bool mqtt_edge;    /* This is an MQTT edge server (mqtt/delivery/edge.h). */
-    bool mqtt_site;    /* This server has MQTT's streams but no domain: a site (mqtt/delivery/forward.h). */
-    bool serves_mqtt;  /* This server has an MQTT listener. */
-    slice mqtt_domain; /* The js_domain of the mqtt block, or empty. */
+    bool mqtt_edge;         /* This is an MQTT edge server (mqtt/delivery/edge.h). */
+    bool mqtt_site;         /* This server is an MQTT site (mqtt/delivery/forward.h). */
+    bool serves_mqtt;       /* This server has an MQTT listener. */
+    slice mqtt_domain;      /* The js_domain of the mqtt block, or empty. */
     bool mqtt_cluster_site; /* This server's cluster is an MQTT site for the hubs that it dials. */
     bool may_extend_hub;    /* The configuration lets this server extend the JetStream of a hub. */
-    /* The accounts in default_js_domain. They use another server's streams, so this is no site for them. */
+    /* The accounts in default_js_domain. Their MQTT streams are in another domain, not at this MQTT site. */
     const slice *redirected_accounts;
     const slice *redirected_domains; /* The domain of each of those accounts, which may be empty. */
     size_t redirected_account_count;

@@ -33,7 +33,7 @@ static bool oldest_must_go(const struct leaf_open_replies *g, int64_t now)
             (g->bytes > LEAF_OPEN_REPLIES_IDLE_BYTES && now - g->oldest->used > LEAF_OPEN_REPLIES_IDLE_NS));
 }
 
-bool leaf_open_replies_use(struct leaf_open_replies *g, slice subject, int64_t now)
+bool leaf_open_replies_find_and_touch(struct leaf_open_replies *g, slice subject, int64_t now)
 {
     struct leaf_open_reply *e = table_get(&g->table, subject);
     if (e != NULL) {
@@ -45,7 +45,7 @@ bool leaf_open_replies_use(struct leaf_open_replies *g, slice subject, int64_t n
 
 void leaf_open_replies_add(struct leaf_open_replies *g, slice subject, int64_t now)
 {
-    if (leaf_open_replies_use(g, subject, now))
+    if (leaf_open_replies_find_and_touch(g, subject, now))
         return;
     struct leaf_open_reply *e = must_malloc(sizeof *e + subject.len);
     memcpy(e->subject, subject.ptr, subject.len);

@@ -10,7 +10,7 @@
 
 #define LIMIT_KEY  "midge_max_payload"
 #define LIMIT_NOTE "MAX_PAYLOAD"
-/* This text follows the payload limit in the handshake. It says that the server accepts referrals. */
+/* A server that accepts referrals adds this JSON member to its handshake, after the LIMIT_KEY member. */
 #define CHECKS_REFERRED ",\"midge_referrals\":true"
 
 /* Servers add headers to stored messages, such as Nats-Stream-Source. Between midge servers, this many bytes

@@ -44,7 +44,7 @@ static void add_list(struct denied *d, const struct codec_json_strings *list,
 {
     for (size_t i = 0; list != NULL && i < list->count; i++) {
         slice subject = list->items[i];
-        /* If the peer has not named its account, the entry denies the subjects of every account. */
+        /* If the peer's account is unknown, its placeholder becomes `*`, which denies all accounts. */
         (void)account_hashes_resolve(&subject, names, arena);
         add(d, subject);
     }

@@ -7,8 +7,8 @@
  *     leaf_transport.c    HTTP proxy tunnels and the WebSocket upgrade
  *     leaf_handshake.c    INFO and CONNECT
  *     leaf_auth.c         authentication
- *     leaf_payload.c      the largest messages that cross it
- *     leaf_principal.c    its expiry and limits, and what changes of the accounts mean for it
+ *     leaf_payload.c      the payload limit of a connection
+ *     leaf_principal.c    login expiry, limits, and reactions to account changes
  *     leaf_key.c          the credentials of a remote
  *     leaf_urls.c         URL discovery
  *     leaf_interest.c     interest in both directions
@@ -19,7 +19,7 @@
  *     leaf_alias.c        the hub's account name in Nats-Request-Info
  *     leaf_extension.c    which connections lead to the hub whose JetStream this server extends
  *     leaf_rules.c        decides which messages and interest may cross
- *     leaf_open_replies.c       the reply subjects that crossing messages have opened
+ *     leaf_open_replies.c       the reply subjects that earlier requests have allowed
  *     leaf_guard.c        authorizes each message by the rules and the open replies
  *     leaf_permissions.c  applies permissions to a connection
  *     leaf_migration.c    gives up leadership while the hub is unreachable
@@ -46,30 +46,29 @@
 
 /* MQTT's state in a leaf connection. Only the hooks of mqtt/hooks.h change it. */
 struct mqtt_leaf {
-    /* The connection's MQTT bridge (mqtt/leaf/bridge.c). Any loop may read the names once `state` is set. */
+    /* The MQTT bridge (mqtt/leaf/bridge.c). Any loop may read `name` and `own` once `state` is set. */
     struct leaf_bridge {
         struct delivery_service service;
-        struct sub *subs[2]; /* While the bridge is offered: the subscription that announces it, and that to
-                                its `_out` subjects. */
+        struct sub *subs[2]; /* while the bridge is usable: one announces it, one gets its `_out` subjects */
         _Atomic enum leaf_bridge_state { LEAF_BRIDGE_NONE, LEAF_BRIDGE_OPEN, LEAF_BRIDGE_USED } state;
         char name[MQTT_BRIDGE_NAME];
-        char own[MQTT_NAME_HASH]; /* The hash by which the hub knows this side. */
+        char own[MQTT_NAME_HASH]; /* The hash of the name under which the hub knows this end. */
     } bridge;
     /* The hash of the peer's domain, or 0 if the two sides cannot have forwarding queues for each other
      * (mqtt/delivery/forward.h). */
     _Atomic uint64_t neighbour;
-    _Atomic uint64_t site;    /* The hash by which the peer has identified itself as an MQTT site, or 0. */
+    _Atomic uint64_t site;    /* The hash of the peer's server or cluster name if it is an MQTT site, or 0. */
     atomic_bool peer_follows; /* The peer has shown on this connection that it can read a forwarding queue. */
     atomic_bool peer_serves;  /* A server on the peer's side keeps its MQTT sessions in this domain. */
-    bool is_guest;            /* The peer has named this domain as that of its MQTT sessions. */
-    bool has_alias;           /* `neighbour` is the hash of the hub's name (mqtt/delivery/bridge.h). */
+    bool is_guest;            /* The peer's handshake says that it keeps its MQTT sessions in this domain. */
+    bool has_alias;           /* The hub has no domain, so `neighbour` is the hash of its name (bridge.h). */
 };
 
 struct leaf {
     struct link link; /* first; its owner is the leaf_nodes */
     /* The configured user that the peer logged in as. The connection owns the name. */
     struct principal_user rate_user;
-    char *stamp; /* The publisher's header for its login (stamp.h); NULL on the spoke, or without a name. */
+    char *stamp;           /* The stamp for the peer's messages; NULL on the spoke, or for a nameless user. */
     struct rate_view rate; /* a copy for monitoring, under the outbox lock */
     /* The peer's identity. Its permissions apply through `rules`, except allow_responses. */
     struct principal principal;
@@ -110,8 +109,8 @@ struct leaf {
     /* This server's highest max_payload since the link began. UINT32_MAX means no limit. */
     uint32_t highest_max_payload;
     bool peer_is_midge;      /* The `go` field of the peer's INFO identifies it as midge. */
-    bool is_extension;       /* Both ends have the same JetStream (leaf_extension.c). */
-    bool hub_has_own_domain; /* The dialled server has this server's domain, or neither has one. */
+    bool is_extension;       /* The leaf node extends the hub's JetStream (leaf_extension.c). */
+    bool hub_has_own_domain; /* The hub's JetStream domain equals this server's, or neither has one. */
     bool headers;            /* the peer supports headers */
     atomic_bool hides_api;   /* neither this server nor the account has JetStream */
     bool warned_of_replies;
@@ -121,7 +120,7 @@ struct leaf {
     const char *upgrade_error; /* why the upgrade failed */
     char cluster[ROUTE_NAME];  /* The peer's cluster name. peer.cluster points here. */
     char name[256], remote_account[ROUTE_NAME];
-    char server_id[NKEY_ID_MAX + 1]; /* as the peer states it; empty if it is no server key */
+    char server_id[NKEY_ID_MAX + 1]; /* the ID that the peer claims; empty unless it is a server nkey */
     uint64_t domain_hash;        /* of an accepted peer that has a domain but no server_name; otherwise 0 */
     char user[256], version[32]; /* The user name and server version of an accepted spoke. */
     /* The time of the last PONG that was sent while the rate limit paused reading. */
@@ -185,8 +184,8 @@ struct leaf_dial {
     struct link_params params;
     struct arena *arena;       /* holds the strings of `remote` */
     struct leaf_remote remote; /* its URLs are in configuration order */
-    bool is_further_hub; /* An earlier remote in the configuration leads to a hub of the same account. */
-    struct leaf *leaf;   /* its connection; NULL: none */
+    bool is_further_hub;       /* An earlier `remotes` entry connects the same account to a hub. */
+    struct leaf *leaf;         /* its connection; NULL: none */
     struct net_timer
         migration_timer; /* the migration delay while the hub is unreachable (leaf_migration.c) */
     bool away;           /* the delay has passed, so other servers lead the account's streams */
@@ -221,7 +220,7 @@ struct leaf_nodes {
     struct leaf_dial *dials;          /* Only the first loop uses this list. */
     struct websocket_loop *websocket; /* for remotes dialled over WebSocket; first loop */
     bool stopped;                     /* Only the first loop uses this flag. */
-    atomic_bool has_met_other_domain; /* The hub of the system account has another domain. */
+    atomic_bool has_met_other_domain; /* The system account's hub has a different JetStream domain. */
     char system_cluster[ROUTE_NAME];  /* [first loop] the system account's hub cluster, or empty */
     bool took_remotes;                /* the TLS contexts of options.remotes have been handed on */
     pthread_mutex_t alias_lock;
@@ -379,16 +378,16 @@ void leaf_withhold(struct leaf *f, const struct delivery *d, struct account *a, 
                    slice topic);
 /* Returns whether the subject is blocked to separate two JetStream domains, rather than by permissions. */
 bool leaf_is_domain_subject(const struct leaf *f, slice subject);
-/* [any, online] Returns whether the system account reaches the peer over a leaf connection. */
-bool leaf_has_system_link(const struct leaf *f, struct delivery *d);
-/* [any, online] Implements delivery_ops.shares_jetstream. */
+/* [any, online] Returns whether the peer also has a system account leaf connection to this cluster. */
+bool leaf_has_system_account_link(const struct leaf *f, struct delivery *d);
+/* [any, online] Returns whether the servers at both ends of the connection belong to one JetStream. */
 bool leaf_shares_jetstream(struct delivery *d, const struct delivery_peer *to);
 /* [any, online] Returns whether the message belongs to MQTT sessions in which the peer has no part. */
 bool leaf_withholds_mqtt_state(const struct leaf *f, struct delivery *d, slice subject, slice topic);
 bool leaf_denies_mqtt_queues(const struct leaf *f, struct delivery *d);
 /* Advertises plain interest of this server to the peer. */
 void leaf_advertise(struct leaf *f, slice subject);
-void leaf_advertise_connection_interest(struct leaf *f, slice subject);
+void leaf_advertise_subject_to_peer(struct leaf *f, slice subject);
 /* [any, online] Lets the peer reply to a message that is about to be sent to it. */
 void leaf_note_sent(struct leaf *f, const struct message *m, int64_t now);
 /* Lets this server's hub get the replies to an authorized request of its own. */
@@ -398,10 +397,11 @@ void leaf_note_received(struct leaf *f, const struct message *m);
 
 /* [any] Returns whether this server extends the JetStream of a hub, or may yet learn that it does. */
 bool leaf_may_extend_hub_jetstream(const struct leaf_nodes *n);
-/* [first loop] Sets `is_extension` at the first INFO of the dialled server, which has this domain. */
+/* [first loop] Sets `is_extension` at the dialled server's first INFO, which names `domain`. */
 void leaf_extension_decide_at_handshake(struct leaf *f, slice domain);
-/* These close the dialled connections for which `is_extension` has proved wrong. Call the first when the
- * system account has logged in at its hub, and the second for each new subscription of a peer. */
+/* These close each dialled connection whose `is_extension` was set wrongly. That flag says that the peer is
+ * the hub whose JetStream this server extends. Call the first when the system account has logged in at its
+ * hub, and the second for each new subscription of a peer. */
 void leaf_extension_on_system_login(struct leaf *f, slice domain);
 void leaf_extension_on_peer_subscription(const struct leaf *f, slice subject);
 
@@ -442,29 +442,29 @@ struct leaf_import_marks {
  * (leaf_imports.c) to the frame's groups, which then point into `room`. */
 void leaf_add_applied_imports_to_frame(struct delivery *d, const struct leaf *f, slice subject,
                                        struct delivery_frame *to, struct leaf_import_marks *room);
-/* Implements delivery_ops.has_imported. */
+/* Returns whether the peer also sends a copy of the current message in `exporter`, on this subject. */
 bool leaf_peer_has_applied_import(const struct origin *from, const struct account *exporter, slice subject);
-/* Returns whether the plain subscribers also get the peer's message through a stream import here. */
-bool leaf_message_duplicates_stream_import(const struct leaf *f, const struct origin *from, slice subject);
+/* Returns whether a stream import here delivers the peer's message too, so only queue groups need it. */
+bool leaf_will_import_also_deliver_msg(const struct leaf *f, const struct origin *from, slice subject);
 
 /* ---- leaf_forward.c ---- */
 
 /* The link_kind callback that authorizes, maps and publishes a message from the peer. */
 void leaf_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
 /* The link_kind callbacks for trains, which are consecutive messages that are delivered as a batch. */
-struct account *leaf_account_of_train(struct link *l, slice account, struct origin *from);
-bool leaf_admits_to_train(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
+struct account *leaf_get_train_account_and_origin(struct link *l, slice account, struct origin *from);
+bool leaf_message_may_join_train(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
 
 /* MQTT's hooks send and publish their messages with the following functions. */
 
 /* [any, online] Returns whether the peer may receive the message, and counts it as withheld otherwise. */
 bool leaf_peer_may_receive(struct delivery *d, struct account *a, const struct delivery_frame *to,
                            const struct message *m);
-/* [any, online] Sends an authorized message. Returns whether the connection has accepted it. */
+/* [any, online] Sends a message that is already authorized. Returns whether it was queued. */
 bool leaf_send_frame(struct delivery *d, struct origin *from, struct account *a,
                      const struct delivery_frame *to, struct message *m);
 bool leaf_is_within_max_payload(const struct leaf *f, struct message *m);
-bool leaf_frame_has_targets_to_check(const struct origin *from);
+bool leaf_frame_has_referral(const struct origin *from);
 /* Publishes the peer's authorized message. `sent` is its subject before the mappings. */
 void leaf_publish(struct leaf *f, struct delivery *d, struct origin *from, slice sent, struct message *m);
 
@@ -477,9 +477,9 @@ void leaf_learn_alias(struct leaf *f);
 bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *hdr);
 /* Returns whether the message's Nats-Request-Info, if any, may stay as it is. Only this server's hub, or a
  * leaf node in the system account, may name other accounts there. */
-bool leaf_is_request_info_trusted(const struct leaf *f, slice reply, slice hdr);
-/* Sets the account in a received request's Nats-Request-Info to the connection's own. It returns as
- * leaf_rename_requestor does. */
+bool leaf_may_trust_client_info_header(const struct leaf *f, slice reply, slice hdr);
+/* Sets the account in a received request's Nats-Request-Info to the connection's own. The new headers are in
+ * `hdr`, which the caller frees. Returns false on allocation failure. */
 struct frame_message;
 bool leaf_set_account_in_request_info(const struct leaf *f, struct frame_message *received,
                                       struct codec_out *hdr);

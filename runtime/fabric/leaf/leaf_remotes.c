@@ -247,19 +247,20 @@ static void reload_remote(struct leaf_dial *d, const struct leaf_remote *r)
     if (d->leaf != NULL && d->leaf->secured && r->tls != NULL &&
         !net_tls_is_pinned(r->tls, d->leaf->link.conn.tls))
         link_close(&d->leaf->link, "TLS Handshake Failure");
-    else if (d->leaf != NULL &&
-             (!d->leaf->secured || link_close_unless_ca_is_trusted(&d->leaf->link, r->tls)))
+    else if (d->leaf != NULL && (!d->leaf->secured || link_check_ca_still_trusted(&d->leaf->link, r->tls)))
         link_update_compression(&d->leaf->link, &r->effective_compression);
 }
 
-/* The order of an account's remotes decides how MQTT names a hub without a domain (mqtt/leaf/domains.c). */
-static void update_secondary_hub_flag(struct leaf_dial *d, const struct leaf_remote *remotes, size_t at)
+/* Records whether an earlier `remotes` entry connects the same account to a hub. If so, and this hub has no
+ * domain, MQTT tells it apart from the first by an alias (mqtt/leaf/domains.c). */
+static void mark_if_not_first_hub_of_account(struct leaf_dial *d, const struct leaf_remote *remotes,
+                                             size_t at)
 {
     bool is_further = false;
     for (size_t i = 0; i < at && !remotes[at].hub; i++)
         is_further |= !remotes[i].hub && slice_eq(remotes[i].account, remotes[at].account);
     if (is_further && !d->is_further_hub && d->leaf != NULL && d->leaf->mqtt.peer_follows)
-        link_close(&d->leaf->link, "Client Closed"); /* The new first hub may take over this hub's queue. */
+        link_close(&d->leaf->link, "Client Closed"); /* Its forwarding queue may pass to the earlier hub. */
     d->is_further_hub = is_further;
 }
 
@@ -278,7 +279,7 @@ void leaf_nodes_set(struct leaf_nodes *n, const struct leaf_remote *remotes, siz
         else if (!n->stopped && !r->disabled && r->url_count > 0)
             add_hub(n, r);
         if ((d = dial_of(n, r)) != NULL && !r->disabled)
-            update_secondary_hub_flag(d, remotes, i);
+            mark_if_not_first_hub_of_account(d, remotes, i);
         net_tls_context_drop(r->tls);
         net_tls_context_drop(r->proxy_tls);
     }

@@ -148,8 +148,8 @@ static bool allows_mqtt_api(const struct codec_permission *p)
     return some;
 }
 
-/* Computes the hub's result of leaf_rules_hides_mqtt_state from the permission lists in its INFO. */
-static bool hub_hides_mqtt_state(const struct leaf_rules *r, const struct leaf_rules_config *c)
+/* Infers what leaf_rules_hides_mqtt_state returns on the hub, from the permissions in its INFO. */
+static bool hub_denies_mqtt_subjects(const struct leaf_rules *r, const struct leaf_rules_config *c)
 {
     const slice hello = SLICE_LIT(MQTT_HELLO);
     return c->sends != NULL && c->gets != NULL && !allows_mqtt_api(c->sends) && !allows_mqtt_api(c->gets) &&
@@ -179,7 +179,7 @@ struct leaf_rules *leaf_rules_new(const struct leaf_rules_config *c)
     r->user = c->user == NULL ? NULL : permissions_ref(c->user);
     if ((r->user == NULL || parse_user_permissions(r, permissions_json(r->user))) &&
         extend_grants_to_domain(r, c->domain) && compile(r, c)) {
-        r->hub_bars_mqtt_queues = hub_hides_mqtt_state(r, c);
+        r->hub_bars_mqtt_queues = hub_denies_mqtt_subjects(r, c);
         return r;
     }
     leaf_rules_free(r);
@@ -302,7 +302,7 @@ bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, 
 bool leaf_rules_withhold_delivery(const struct leaf_rules *r, const struct message *m)
 {
     return (r->checks_deliveries ||
-            (m->shown.len > 0 && r->user != NULL && grants_delivery_is_marked(m->reply))) &&
+            (m->shown.len > 0 && r->user != NULL && grants_delivery_needs_check(m->reply))) &&
            grants_withhold_delivery(r->user, m->subject, m->reply);
 }
 
@@ -321,7 +321,7 @@ const char *leaf_rules_why(const struct leaf_rules *r, bool from_peer, slice sub
     return permissions_rule(r->user, from_peer, subject, queue, text);
 }
 
-bool leaf_rules_may_allow_reply_from_peer(const struct leaf_rules *r, slice subject)
+bool leaf_rules_may_peer_reply_on(const struct leaf_rules *r, slice subject)
 {
     return !permissions_forbids(r->user, subject) && !permissions_forbids(r->quiet, subject);
 }

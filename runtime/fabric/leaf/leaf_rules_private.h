@@ -67,7 +67,7 @@ bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, 
 bool leaf_rules_withhold_delivery(const struct leaf_rules *r, const struct message *m);
 /* Returns whether a request or delivery of this side can let the peer send on this subject: no entry denies
  * it. */
-bool leaf_rules_may_allow_reply_from_peer(const struct leaf_rules *r, slice subject);
+bool leaf_rules_may_peer_reply_on(const struct leaf_rules *r, slice subject);
 /* Returns whether the peer may receive replies on this subject after it has sent a request. The peer chooses
  * the reply subject, so the request overrides only an allow list that the peer has set itself, as this
  * server's hub. */

@@ -11,7 +11,7 @@
 /* ---- to a peer ---- */
 
 /* Returns the pseudo queue groups and the real ones, separated by spaces. The caller frees the text. */
-static char *join(struct frame_marks marks, const slice *names, size_t count, size_t *len)
+static char *join_queue_groups(struct frame_marks marks, const slice *names, size_t count, size_t *len)
 {
     const size_t referred = marks.referral != NULL ? marks.referral->len : 0;
     size_t need = marks.first.len + 1 + referred + 1 + sizeof PEERS_UNREQUESTED + PEERS_NUMBER_TEXT;
@@ -30,7 +30,7 @@ static char *join(struct frame_marks marks, const slice *names, size_t count, si
     for (size_t i = !marks.unrequested; i <= count + (marks.number != 0); i++) {
         const slice name = i == 0       ? SLICE_LIT(PEERS_UNREQUESTED)
                            : i <= count ? names[i - 1]
-                                        : peers_format_message_number_as_group(marks.number, number);
+                                        : peers_encode_message_number(marks.number, number);
         if (*len > 0)
             text[(*len)++] = ' ';
         memcpy(text + *len, name.ptr, name.len);
@@ -72,7 +72,7 @@ void frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const s
     size_t len = 0, count = to->group_count + (marks.first.len > 0) + marks.unrequested +
                             (marks.number != 0) + (marks.referral != NULL ? marks.referral->count : 0);
     slice reply = reply_for(m, &texts->reply);
-    texts->queues = count == 0 ? NULL : join(marks, to->groups, to->group_count, &len);
+    texts->queues = count == 0 ? NULL : join_queue_groups(marks, to->groups, to->group_count, &len);
     e->kind = CODEC_FABRIC_MSG;
     e->msg.subject = m->subject;
     e->msg.reply = reply;

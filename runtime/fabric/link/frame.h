@@ -14,20 +14,20 @@ struct frame_texts {
 
 /* The servers of one leaf cluster may have joined different clusters of a super-cluster. A message from one
  * such server reaches the others over the leaf cluster's routes, and would arrive again through the gateway,
- * whose frames name no origin. So such a frame begins its list of queue groups with a tag: FRAME_VIA and the
- * start of the originating leaf server's id. Routes and leaf connections pass the tag on. A leaf server that
- * has a route to the tagged server does not deliver the message to plain subscriptions again. Go servers
+ * whose frames name no origin. So the gateway frame begins its list of queue groups with a tag: FRAME_VIA and
+ * the start of the originating leaf server's id. Routes and leaf connections pass the tag on. A leaf server
+ * that has a route to the tagged server does not deliver the message to plain subscriptions again. Go servers
  * treat the tag as a queue group without members.
  *
- * The tag also keeps the message from isolated leaf nodes. For that, a message of an isolated one that has no
- * such tag gets the prefix alone. */
+ * The tag also keeps the message from isolated leaf nodes. If a message from an isolated leaf node has no
+ * other need for a tag, it gets FRAME_VIA without an id. */
 #define FRAME_VIA PEERS_VIA
 enum { FRAME_VIA_ID = 16 }; /* characters */
 
 /* Returns the FRAME_VIA tag of a received message, or an empty slice. */
 static inline slice frame_via(const struct origin *from)
 {
-    return peers_via_tag(from);
+    return peers_get_origin_tag(from);
 }
 
 /* The names that precede a frame's queue groups. */
@@ -38,9 +38,9 @@ struct frame_marks {
     const struct targets_referral *referral; /* Targets for the peer to check; may be NULL. */
 };
 
-/* Fills `e` with the subject, reply, marks, queue groups and sizes. The caller adds the verb and the fields
- * that its dialect puts before the subject. `e` borrows from `m` and `texts`. The caller must call
- * frame_texts_free in either case. */
+/* Fills `e` with the subject, reply, sizes, and the real and pseudo queue groups. The caller adds the verb
+ * and the fields that its protocol puts before the subject. `e` borrows from `m` and `texts`. The caller must
+ * call frame_texts_free afterwards. */
 void frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const struct delivery_frame *to,
                 struct frame_marks marks, const struct message *m);
 /* Frees the strings after the frame has been encoded. */
@@ -86,7 +86,7 @@ void frame_read_free(struct frame_message *f, struct origin *from);
  * on to its leaf nodes what it gets. So the header is dropped if only it makes the message too large. */
 
 struct stamped;
-static inline size_t frame_max_stamped_message_size(const struct link *l, bool is_midge)
+static inline size_t frame_max_size_with_stamp(const struct link *l, bool is_midge)
 {
     const int32_t limit = is_midge ? 0 : link_settings_of(l->params)->max_payload;
     return limit > 0 ? (size_t)limit : SIZE_MAX;

@@ -1,4 +1,4 @@
-/* Creates and closes a link, and logs for it. */
+/* Creates and closes links, and writes their log lines. */
 #include "fabric/link/link_private.h"
 
 #include "delivery/receivers.h"
@@ -226,7 +226,7 @@ void link_request_liveness_check(struct link *l, struct touched *t)
     set_flag_and_wake_link(l, &l->doubted, t);
 }
 
-bool link_is_drained(struct link *l, int64_t since, struct touched *t)
+bool link_has_answered_ping_since(struct link *l, int64_t since, struct touched *t)
 {
     if (atomic_load(&l->drained) > since)
         return true;

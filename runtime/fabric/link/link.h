@@ -118,13 +118,13 @@ struct link_kind {
     bool (*held_since)(const struct link *l, int64_t since);
     /* Handles a complete message. `body` is the buffer that holds the payload, or NULL. */
     void (*on_message)(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
-    /* Returns the account of a train whose frames name `account`, and sets its origin. Returns NULL if each
-     * message must pass on_message. */
+    /* Returns the account of a train whose frames name `account`, and sets *from. Returns NULL if the
+     * messages must go through on_message one by one. */
     struct account *(*account_of_train)(struct link *l, slice account, struct origin *from);
     /* Optional: returns whether on_message would publish this message of a train unchanged. `known_subject`
      * is true if this callback has already admitted the same subject to the train. */
     bool (*admits_to_train)(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
-    /* Optional: returns whether the peer may publish to the subject. Without it, the peer may. */
+    /* Optional: returns whether the peer may publish to the subject. If NULL, all subjects are allowed. */
     bool (*may_publish)(struct link *l, slice subject);
     /* Optional: returns the FRAME_VIA tag that this link's messages get on gateways (frame.h). */
     slice (*via)(struct link *l);
@@ -172,10 +172,9 @@ struct link {
     struct peer_check *check; /* routes and gateways: authentication in progress (peer_auth.h) */
     struct net_timer auth_timer, ping_timer;
     uint32_t pings_out;
-    uint32_t pongs_owed; /* The unanswered PINGs. Unlike `pings_out`, this count falls by only one with each
-                            PONG. */
+    uint32_t pongs_owed;          /* Unanswered PINGs. A PONG subtracts one, but resets `pings_out`. */
     _Atomic int64_t drained;      /* monotonic ns: when the last PING that the peer has answered was sent */
-    atomic_bool wants_ping;       /* link_is_drained has requested a PING. */
+    atomic_bool wants_ping;       /* link_has_answered_ping_since has requested a PING. */
     uint32_t header_allowance;    /* bytes of headers that do not count toward max_payload */
     uint32_t max_payload;         /* bytes above which a message closes the link; set by the kind */
     bool rate_limited;            /* kind->admits is asked about each message; set by the kind */
@@ -201,7 +200,7 @@ struct link {
     _Atomic(enum compression_mode) effective_compression;
     struct net_layer *pack;   /* the compression layer; NULL: none */
     bool websocket;           /* the connection was accepted over WebSocket */
-    const char *needs_secret; /* copied from websocket_request.needs_secret; may be NULL */
+    const char *needs_secret; /* why the login requires a password, token or key, or NULL */
     bool late_closes;         /* The value of link_settings.late_closes at the last read. */
     bool agreed;
     bool input_is_compressed; /* buffered input after the current line is compressed */
@@ -257,9 +256,9 @@ void link_replace(struct link *l, struct touched *t, const char *reason);
 /* [any loop] Makes the link's own loop send a PING, and close the link as stale if the peer then sends
  * nothing for a few seconds. */
 void link_request_liveness_check(struct link *l, struct touched *t);
-/* [any loop] Returns whether the peer has answered a PING from after the monotonic time `since`. Everything
- * that it sent before reading our earlier lines has then been delivered. Otherwise it requests a PING. */
-bool link_is_drained(struct link *l, int64_t since, struct touched *t);
+/* [any loop] Returns whether the peer has answered a PING that was sent after the monotonic time `since`. If
+ * so, all messages that the peer sent before it read that PING have arrived. If not, it schedules a PING. */
+bool link_has_answered_ping_since(struct link *l, int64_t since, struct touched *t);
 /* Starts TLS with the context `tls`, as the server on an accepted link and as the client on a dialled one.
  * `first` holds handshake bytes that were already read. */
 void link_secure(struct link *l, struct net_tls_context *tls, slice first);
@@ -276,7 +275,7 @@ void link_renew(struct link *l, struct touched *t);
 bool link_stays_pinned(struct link *l);
 /* Closes the link and returns false if `tls` no longer trusts the CA of the peer's certificate.
  * link_stays_pinned includes this check for the link's own context. */
-bool link_close_unless_ca_is_trusted(struct link *l, struct net_tls_context *tls);
+bool link_check_ca_still_trusted(struct link *l, struct net_tls_context *tls);
 /* Returns the compression mode to announce in INFO, or an empty slice to omit it. */
 slice link_compression(const struct link *l);
 /* Cancels the authentication timeout. Call it when the handshake is complete. */
@@ -298,17 +297,17 @@ enum { LINK_NOTE_MAX = 1024 }; /* bytes of the line */
  * dropped if it is too long. */
 void link_send_note(struct link *l, struct touched *t, slice text);
 /* Implements delivery_ops.note. */
-void link_note_to_peer(struct delivery *d, struct delivery_peer *to, slice text);
-/* Lets the link take part in surveys (delivery/receivers.h) until it ends. Call it once, when other loops may
- * write to the link, and before it sends any interest. */
-void link_join_surveys(struct link *l);
+void link_send_note_to_peer(struct delivery *d, struct delivery_peer *to, slice text);
+/* Lets the link take part in surveys (delivery/receivers.h) until it ends. Call it only once: after the link
+ * has become writable for other loops, and before it sends any interest. */
+void link_register_for_surveys(struct link *l);
 /* Removes the next word from `words` and returns it, or an empty slice at the end. */
 slice link_note_word(slice *words);
 
 /* ---- trains (delivery/train.h) ---- */
 
-/* [any loop] Queues and counts the first messages of a train in account `a`, which the frames call `name`.
- * Returns their number, and in `pending` the bytes that now wait. */
+/* [any loop] Queues messages from the front of the train, and counts them for account `a`. `name` is the
+ * account's name in the frames. Returns their number, and sets *pending to the outbox's bytes. */
 size_t link_send_train(struct link *l, struct delivery *d, struct account *a, slice name,
                        struct message_train train, size_t *pending);
 /* Publishes the next messages of `in` as one train, as far as they share their receivers and need no check of

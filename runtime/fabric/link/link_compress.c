@@ -11,7 +11,7 @@ static void set_level(struct link *l, enum compression_mode level)
 }
 
 /* Sets the compression level from the round-trip time. A more distant peer gets a higher level. */
-void link_choose_compression(struct link *l, int64_t rtt)
+void link_choose_compression_level(struct link *l, int64_t rtt)
 {
     set_level(l, compression_level(&l->compression, rtt));
 }
@@ -26,7 +26,7 @@ bool link_negotiate_compression(struct link *l, slice theirs)
     }
     l->agreed = true;
     if (mode == COMPRESSION_AUTO)
-        link_choose_compression(l, env_mono_ns(l->params->env) - l->pinged);
+        link_choose_compression_level(l, env_mono_ns(l->params->env) - l->pinged);
     else
         atomic_store_explicit(&l->effective_compression, mode, memory_order_relaxed);
     return compression_possible(mode);
@@ -50,7 +50,7 @@ void link_update_compression(struct link *l, const struct compression *c)
     if (!compression_possible(is) || !compression_possible(c->mode) || c->mode == COMPRESSION_ACCEPT)
         link_close(l, "Client Closed");
     else if (c->mode == COMPRESSION_AUTO)
-        link_choose_compression(l, atomic_load_explicit(&l->rtt, memory_order_relaxed));
+        link_choose_compression_level(l, atomic_load_explicit(&l->rtt, memory_order_relaxed));
     else
         set_level(l, c->mode);
 }

@@ -26,7 +26,7 @@ void link_send_note(struct link *l, struct touched *t, slice text)
     outbox_unlock(o);
 }
 
-void link_note_to_peer(struct delivery *d, struct delivery_peer *to, slice text)
+void link_send_note_to_peer(struct delivery *d, struct delivery_peer *to, slice text)
 {
     link_send_note(link_of_peer(to), &d->loop->touched, text);
 }
@@ -36,13 +36,13 @@ static struct delivery *delivery_of(const struct link *l)
     return delivery_on(l->params->delivery, l->conn.loop);
 }
 
-void link_join_surveys(struct link *l)
+void link_register_for_surveys(struct link *l)
 {
     if (!l->ended)
         receivers_add_peer(delivery_of(l), &l->peer);
 }
 
-/* Returns the account that a peer's note names, or NULL, and sets the origin of the peer's messages. */
+/* Returns the account that a peer's note names, or NULL. Sets *from to the origin of that peer's messages. */
 static struct account *account_named_in_note(struct link *l, slice name, struct origin *from)
 {
     if (l->peer.kind == DELIVERY_LEAF)
@@ -59,8 +59,8 @@ static void on_survey(struct link *l, slice words)
     receivers_on_survey_query(delivery_of(l), &l->peer, &from, a, words);
 }
 
-/* An ASK note about an account that this server does not know gets no reply. */
-static void on_ask_note(struct link *l, slice words)
+/* Handles a peer's query whether a stream captures a subject. An unknown account gets no reply. */
+static void on_peer_streams_query(struct link *l, slice words)
 {
     struct origin unused;
     slice name = words;
@@ -68,7 +68,7 @@ static void on_ask_note(struct link *l, slice words)
     (void)link_note_word(&name);
     struct account *a = account_named_in_note(l, name, &unused);
     if (a != NULL)
-        peer_streams_on_ask_note(delivery_of(l), &l->peer, a, words);
+        peer_streams_answer_query(delivery_of(l), &l->peer, a, words);
 }
 
 slice link_note_word(slice *words)
@@ -87,7 +87,7 @@ bool link_is_partial_note(slice in)
     return in.len > 0 && in.ptr[0] == '+' && in.len < LINK_NOTE_MAX && memchr(in.ptr, '\n', in.len) == NULL;
 }
 
-void link_on_ok(struct link *l, slice line)
+void link_on_ok_line(struct link *l, slice line)
 {
     if (!slice_starts(line, SLICE_LIT(NOTE_PREFIX)) || (l->dial == NULL && !l->received_connect))
         return;
@@ -97,11 +97,11 @@ void link_on_ok(struct link *l, slice line)
     if (slice_eq_str(verb, "PACE"))
         link_on_pace_note(l, words);
     else if (slice_eq_str(verb, "ASK"))
-        on_ask_note(l, words);
+        on_peer_streams_query(l, words);
     else if (slice_eq_str(verb, "TELL"))
-        peer_streams_on_tell_note(delivery_of(l), &l->peer, words);
+        peer_streams_on_verdict_reply(delivery_of(l), &l->peer, words);
     else if (slice_eq_str(verb, "DENIES"))
-        receivers_on_denies_note(delivery_of(l), &l->peer);
+        receivers_on_peer_has_deny_lists(delivery_of(l), &l->peer);
     else if (slice_eq_str(verb, "FORGET"))
         receivers_on_forget_note(delivery_of(l), &l->peer);
     else if (slice_eq_str(verb, "SURVEY"))

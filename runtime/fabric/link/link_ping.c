@@ -92,7 +92,7 @@ void link_on_pong(struct link *l)
         atomic_store(&l->drained, l->pinged);
     atomic_store_explicit(&l->rtt, rtt, memory_order_relaxed);
     if (l->pack != NULL && l->compression.mode == COMPRESSION_AUTO)
-        link_choose_compression(l, rtt);
+        link_choose_compression_level(l, rtt);
 }
 
 static void end_liveness_check(void *ctx)

@@ -36,21 +36,21 @@ void link_free_incomplete_message(struct link *l);
 
 /* ---- link_note.c ---- */
 
-/* Returns whether `in` begins with a line that may be a note, and whose end has not arrived. */
+/* Returns whether `in` begins with an incomplete line that may be a note. */
 bool link_is_partial_note(slice in);
 /* Handles a +OK line, which may carry a note from a midge server. */
-void link_on_ok(struct link *l, slice line);
+void link_on_ok_line(struct link *l, slice line);
 
 /* ---- link_ping.c ---- */
 
-/* Schedules the first PING. For a `silent` link it schedules the close as a stale connection instead. */
+/* Schedules the first PING. If the link may not send PINGs yet (`silent`) by then, it is closed as stale. */
 void link_begin_pinging(struct link *l);
 void link_on_pong(struct link *l);
 void link_begin_liveness_check(struct link *l);
 
 /* ---- link_compress.c ---- */
 
-void link_choose_compression(struct link *l, int64_t rtt);
+void link_choose_compression_level(struct link *l, int64_t rtt);
 
 /* ---- link_tls.c ---- */
 

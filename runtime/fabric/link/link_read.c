@@ -1,4 +1,4 @@
-/* Parses what the peer sends, and passes it to the link's kind. */
+/* Parses the peer's input, and passes each protocol line to the callbacks of the link_kind. */
 #include "fabric/link/link_private.h"
 
 #include "base/must.h"
@@ -35,7 +35,7 @@ static slice rebase_slice(slice s, const uint8_t *from, const uint8_t *to)
 }
 
 /* Clones the message's control line, because the read buffer will move. */
-static struct link_pending *keep_line(const struct codec_fabric_msg *m)
+static struct link_pending *clone_control_line(const struct codec_fabric_msg *m)
 {
     struct link_pending *p = must_malloc(sizeof *p + m->line.len);
     memcpy(p->text, m->line.ptr, m->line.len);
@@ -63,7 +63,7 @@ static void deliver(struct link *l, const struct codec_fabric_msg *m, slice payl
  * rest of a small one is read together with the input after it, which saves a read. */
 static void begin_pending(struct link *l, const struct codec_fabric_msg *m, slice *in)
 {
-    l->pending = keep_line(m);
+    l->pending = clone_control_line(m);
     if (m->size < SINK_MIN)
         return;
     struct body *b = body_new((size_t)m->size + 2);
@@ -275,7 +275,7 @@ size_t link_on_bytes(struct net_conn *conn, slice all)
             break;
         if (codec_fabric_at_verb(&l->parser) && (!check_connect_is_first(l, in) || link_is_partial_note(in)))
             break;
-        if (train_should_try_now(&tries) && in.len > 0) {
+        if (train_is_attempt_due(&tries) && in.len > 0) {
             train_record_attempt(&tries, link_receive_train(l, d, &in));
             continue;
         }
@@ -293,7 +293,7 @@ size_t link_on_bytes(struct net_conn *conn, slice all)
         if (is_interest(&e) && in.ptr >= prefetched)
             prefetched = read_ahead(l, in);
         if (e.kind == CODEC_FABRIC_OK)
-            link_on_ok(l, slice_make(line, (size_t)(in.ptr - line)));
+            link_on_ok_line(l, slice_make(line, (size_t)(in.ptr - line)));
         on_event(l, &e, &in);
         tries.singles += e.kind == CODEC_FABRIC_MSG;
         if (l->input_is_compressed && !conn->closing)

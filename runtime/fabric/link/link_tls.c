@@ -24,7 +24,7 @@ static bool is_pinned(const struct link *l)
     return false;
 }
 
-bool link_close_unless_ca_is_trusted(struct link *l, struct net_tls_context *tls)
+bool link_check_ca_still_trusted(struct link *l, struct net_tls_context *tls)
 {
     if (l->to_proxy || net_tls_peer_is_still_trusted(tls, l->conn.tls))
         return true;
@@ -38,7 +38,7 @@ bool link_stays_pinned(struct link *l)
     bool stays = is_pinned(l);
     if (!stays)
         link_close(l, "TLS Handshake Failure");
-    return stays && link_close_unless_ca_is_trusted(l, l->params->tls);
+    return stays && link_check_ca_still_trusted(l, l->params->tls);
 }
 
 void link_on_tls_handshake_done(struct net_conn *conn, const char *error)

@@ -27,7 +27,7 @@ static bool is_admitted(struct link *l, struct account *a, const struct codec_fa
 static void count(struct link *l, struct delivery *d, struct account *a, struct message_train train)
 {
     struct account_peer_cell *cell = link_account_cell(l, d, a);
-    size_t bytes = message_train_size(train);
+    size_t bytes = message_train_total_bytes(train);
     link_count_in(l, train.count, bytes);
     account_add(&cell->in_msgs, train.count);
     account_add(&cell->in_bytes, bytes);

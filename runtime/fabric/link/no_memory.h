@@ -1,4 +1,4 @@
-/* no_memory.h: sends the lines of a handshake, and closes a link that has lost a subscription.
+/* no_memory.h: two helpers for links. One sends buffered lines, and one closes a link that lacks memory.
  *
  * A peer sends each subscription only once. So a route, gateway or leaf connection that cannot store one is
  * closed, and the next connection exchanges all of them again.
@@ -13,7 +13,7 @@
 #include <stdlib.h>
 
 /* Closes the link for a lack of memory. The caller is on the link's own loop. */
-static inline void link_no_memory_here(struct link *l)
+static inline void link_close_out_of_memory(struct link *l)
 {
     link_request_close(l, &l->conn.loop->touched, "Out Of Memory");
 }

@@ -31,7 +31,7 @@ struct peer_check {
 void peer_check_login(struct peer_check *c, const struct peer_login *asked);
 
 /* Parses the CONNECT in `json` and authenticates it. `check_login` is called at once and must call
- * peer_check_login. `on_result` receives the result, at once or after the job; its CONNECT is valid only
+ * peer_check_login. `on_result` receives the result, at once or after a pool job; its CONNECT is valid only
  * during the call. On invalid JSON the link is closed and neither callback runs. */
 void peer_authenticate(struct link *l, slice json, void (*check_login)(struct link *l, struct peer_check *c),
                        void (*on_result)(struct link *l, const struct codec_route_connect *c, bool welcome));

@@ -114,11 +114,11 @@ static bool write_frame(struct delivery *d, struct origin *from, struct account 
 
 static size_t max_stamped_message_size(const struct delivery_peer *to)
 {
-    return frame_max_stamped_message_size(link_of_peer(to),
-                                          atomic_load_explicit(&to->requeues, memory_order_relaxed));
+    return frame_max_size_with_stamp(link_of_peer(to),
+                                     atomic_load_explicit(&to->requeues, memory_order_relaxed));
 }
 
-/* Sends the message as a frame, without the publisher's header if that makes it too large for the peer. */
+/* Sends the message as a frame, without its stamp if the stamp makes it too large for the peer. */
 static bool send_frame(struct delivery *d, struct origin *from, struct account *a, slice mark,
                        const struct delivery_frame *to, struct message *m)
 {
@@ -128,7 +128,7 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     struct stamped room;
     const bool sent = write_frame(d, from, a, mark, to,
                                   frame_strip_stamp_if_too_large(link_of_peer(to->peer), m, limit, &room));
-    stamp_release(&room);
+    stamp_free_message_copy(&room);
     return sent;
 }
 
@@ -219,7 +219,7 @@ static size_t send_train(struct delivery *d, struct origin *from, struct account
 }
 
 const struct delivery_ops route_delivery_ops = {
-    .send = send_message, .note = link_note_to_peer, .send_train = send_train, .accepts = accepts};
+    .send = send_message, .note = link_send_note_to_peer, .send_train = send_train, .accepts = accepts};
 
 static struct account *account_of(struct route *r, slice named)
 {
@@ -247,7 +247,7 @@ void route_on_message(struct link *l, const struct codec_fabric_msg *in, slice p
         return;
     frame_read(&f, &from, in, payload, body);
     frame_count_in(d, a, ACCOUNT_ROUTES, &f.message);
-    f.message.number = peers_take_message_number_from_groups(&from);
+    f.message.number = peers_extract_message_number(&from);
     from.requeued = from.group_count > 1 && peers_is_tried_mark(from.groups[from.group_count - 1]);
     struct gateways *gateways = fabric_of(r)->gateways;
     if (traced_begin(&t, l, d, a, &f.message) &&

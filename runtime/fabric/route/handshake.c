@@ -247,7 +247,7 @@ void route_on_connect(struct link *l, slice json)
 /* Updates the dial after its connection turned out to duplicate an existing route. */
 static void note_duplicate_route(struct known_server *s, slice id)
 {
-    if (s->extra && !pool_needs_other_address(&s->dial))
+    if (s->extra && !pool_must_dial_next_address(&s->dial))
         s->dial.over = true;
     else
         /* Other addresses of the host name may lead to servers that are not known yet. */

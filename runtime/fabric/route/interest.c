@@ -87,7 +87,7 @@ void route_prefetch_adverts(const struct account_link *at, const slice *subjects
     }
 }
 
-bool fabric_routes_are_drained(const struct account *a, int64_t since, struct touched *t)
+bool fabric_routes_answered_ping(const struct account *a, int64_t since, struct touched *t)
 {
     const struct account_link *at = atomic_load(&a->link);
     const struct route_set *set =
@@ -96,7 +96,7 @@ bool fabric_routes_are_drained(const struct account *a, int64_t since, struct to
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct route *r = set->routes[i];
         if (pool_serves(r, at) && r->link.peer.requeues)
-            all &= link_is_drained(&r->link, since, t);
+            all &= link_has_answered_ping_since(&r->link, since, t);
     }
     return all;
 }

@@ -122,7 +122,7 @@ void fabric_set_permissions(struct fabric *f, const struct codec_permission *imp
 static void write_permission_json(struct codec_out *to, bool has, const struct codec_permission *p)
 {
     struct codec_json_writer w = codec_json_writer_on(to);
-    to->grow = array_must_grow_output_buffer;
+    to->grow = array_grow_output_or_abort;
     if (has)
         codec_json_write(&w, &codec_permission_table, p);
 }

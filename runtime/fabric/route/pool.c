@@ -79,7 +79,7 @@ unsigned pool_free_slot(const struct route_set *set, const struct route *r)
     return wanted.slot;
 }
 
-bool pool_needs_other_address(const struct dial *d)
+bool pool_must_dial_next_address(const struct dial *d)
 {
     const struct fabric *f = d->owner;
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);

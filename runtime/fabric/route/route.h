@@ -184,17 +184,17 @@ struct pinned_accounts {
 struct leaf_nodes;
 struct gateways;
 
-/* The parts of the fabric call downward only: leaf nodes, gateways, routes, links. These events are the one
- * way up. fabric.c handles them, mostly with the functions of leaf_hooks.h and gateway_hooks.h, which
+/* The fabric's layers are, from the top: leaf nodes, gateways, routes, links. A layer calls only lower ones,
+ * except through these events. fabric.c forwards most of them to leaf_hooks.h and gateway_hooks.h, which
  * document them. */
 struct fabric_events {
     /* [the route's loop] The first route to a server has opened, or the last one has closed. */
     void (*server_changed)(struct route *, bool came);
     /* [any loop] The cluster has a new name. */
     void (*renamed)(struct leaf_nodes *, struct touched *);
-    /* [the link's loop] A route or gateway has received a note that links do not know. */
+    /* [the link's loop] A route or gateway has received a note whose verb the link layer does not handle. */
     void (*note)(struct fabric *, struct link *from, slice verb, slice words);
-    /* [under the sublist's lock] A new route needs the leaf clusters that have this interest. */
+    /* [under the sublist's lock] Calls `fn` for each leaf cluster with this interest, for a new route. */
     void (*each_leaf_origin)(struct leaf_account *, slice subject, slice queue,
                              void (*fn)(void *ctx, slice origin, slice subject, slice queue, uint64_t number),
                              void *ctx);
@@ -203,7 +203,7 @@ struct fabric_events {
     /* [the route's loop] A route has received a message. Returns true if it was a gateway's mapped reply. */
     bool (*mapped_reply)(struct gateways *, struct delivery *, struct origin *, struct account *,
                          struct message *);
-    /* [any, online] Leaf nodes need the state of an account that may just have been loaded. */
+    /* [any, online] Creates the fabric's state for new accounts at once, so that a leaf node can register. */
     void (*accounts_needed)(struct fabric *);
 };
 
@@ -262,7 +262,7 @@ void fabric_free_client_urls(struct epoch_node *);
 
 /* [under the fabric's lock] Advertises the URLs of all connected servers to the clients. */
 void fabric_advertise_urls(struct fabric *f, struct epoch_reader *r);
-/* Returns a copy in one allocation, which the caller frees as `items`. */
+/* Returns a deep copy in one allocation. The caller frees `items`. */
 struct codec_json_strings fabric_copy_strings(const struct codec_json_strings *);
 /* Returns whether routes[at] is the first route to its server in the set. */
 bool route_set_is_first(const struct route_set *set, size_t at);
@@ -304,8 +304,8 @@ void servers_free(struct fabric *f);
 void servers_discovered(const struct route *by, slice host, uint16_t port, slice account, uint8_t gossip);
 /* [the route's loop] Dials another pool connection to the server of the dialled route `r`. */
 void servers_dial_next(struct route *r);
-/* [first loop] Starts another dial if that of `r` has used a configured host name with many addresses.
- * Servers that start together could otherwise form several clusters, each dialling only its own members. */
+/* [first loop] If `r` was dialled through a configured host name with many addresses, dials that name again.
+ * Servers that start together could otherwise split into clusters that never dial each other. */
 void servers_dial_other_addresses(struct route *r);
 /* [first loop, for a dialled route] Dials the missing routes of pinned accounts to the same server, where
  * gossip will not announce them. */
@@ -339,9 +339,9 @@ bool pool_serves(const struct route *r, const struct account_link *link);
 struct route *pool_find(const struct route_set *set, const struct route *r);
 /* Returns the lowest slot without a route to r's server, or r->slots if there is none. */
 unsigned pool_free_slot(const struct route_set *set, const struct route *r);
-/* [first loop] Returns whether the dial's host name has several addresses while the pool of some server lacks
- * a connection. The dial must then go on after a duplicate, because another address may be that server's. */
-bool pool_needs_other_address(const struct dial *);
+/* [first loop] Returns whether the dial must continue after reaching an already connected server. It must if
+ * its host name has several addresses and some server's route pool lacks a connection. */
+bool pool_must_dial_next_address(const struct dial *);
 /* [the route's loop] Negotiates pooling from the peer's first INFO. Returns false if it closed the link. */
 bool pool_negotiate(struct route *r, const struct codec_info *info);
 /* [the route's loop] At the first PONG of a dialled pool route, dials the next one and the pinned

@@ -1,4 +1,4 @@
-/* The cluster's name, the set of connected routes, and the client URLs that they bring. */
+/* The cluster's name, the set of connected routes, and the client URLs of the routes' servers. */
 #include "fabric/route/route.h"
 
 #include "base/must.h"
@@ -85,7 +85,7 @@ static const struct codec_json_strings *urls_of(const struct route *r, bool webs
 }
 
 /* Returns the client URLs of all connected servers. The caller frees `items`. */
-static struct codec_json_strings gather_urls(const struct fabric *f, bool websocket)
+static struct codec_json_strings collect_client_urls(const struct fabric *f, bool websocket)
 {
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_relaxed);
     struct codec_json_strings all = {0};
@@ -106,7 +106,8 @@ void fabric_advertise_urls(struct fabric *f, struct epoch_reader *r)
     const struct own_client_urls *own = atomic_load(&f->client_urls);
     if (own == NULL) /* fabric_start calls this function again. */
         return;
-    const struct client_places all = {.plain = gather_urls(f, false), .websocket = gather_urls(f, true)};
+    const struct client_places all = {.plain = collect_client_urls(f, false),
+                                      .websocket = collect_client_urls(f, true)};
     client_set_urls(f->options.clients, r, slice_str(f->cluster), &own->urls, &all);
     free(all.plain.items);
     free(all.websocket.items);
@@ -228,7 +229,7 @@ bool fabric_register(struct route *r)
     if (set != NULL) {
         /* This must come first, because other loops write to the route as soon as it is published. */
         route_send_deferred_info(r);
-        link_join_surveys(&r->link);
+        link_register_for_surveys(&r->link);
         publish(f, set, reader);
         r->registered = true;
         gossip(set, r, &r->link.conn.loop->touched);

@@ -165,7 +165,7 @@ static bool rebind_account_if_changed(struct route *r, struct route_account *a)
     bind_account(r, a, now);
     for (const struct sub *s; (s = sid_map_next(&before.subs, &at)) != NULL;) {
         if (!add_sub(r, a, make_sub(r, sub_subject(s), sub_queue(s), sub_sid(s), s->weight), NULL))
-            link_no_memory_here(&r->link);
+            link_close_out_of_memory(&r->link);
     }
     unbind_account(r, &before);
     return true;
@@ -212,7 +212,7 @@ void route_on_interest(struct link *l, const struct codec_fabric_interest *said,
     if (a->account == NULL && a->subs.count == 0 && !a->held.incomplete)
         remove_account(r, a);
     if (!ok)
-        link_no_memory_here(l);
+        link_close_out_of_memory(l);
 }
 
 void route_prefetch_interest(struct link *l, const struct codec_fabric_interest *said)

@@ -8,7 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A host name with fewer other addresses needs no extra dials: one route per server connects the cluster. */
+/* If a route's host name has at least this many addresses, the server dials more than one. With a single dial
+ * each, the servers could form separate clusters; with fewer addresses they cannot. */
 enum { SPLIT_ADDRESSES = 3 };
 
 /* Returns true if the dial is unnecessary, because a route to that server exists already. */
@@ -16,7 +17,7 @@ static bool needless(struct dial *d)
 {
     struct known_server *s = server_of(d);
     if (s->id[0] != '\0' && fabric_knows(d->owner, s->id, s->account) &&
-        (s->account.len > 0 || !pool_needs_other_address(d))) {
+        (s->account.len > 0 || !pool_must_dial_next_address(d))) {
         d->over |= s->extra;
         return true;
     }
@@ -27,7 +28,7 @@ static bool needless(struct dial *d)
 /* ---- one server ---- */
 
 /* [any] Allocates a known server with its own copies of the strings. */
-static struct known_server *new_server(struct fabric *f, const struct fabric_url *url, slice account)
+static struct known_server *new_known_server(struct fabric *f, const struct fabric_url *url, slice account)
 {
     struct known_server *s =
         must_calloc(1, sizeof *s + url->host.len + url->user.len + url->password.len + account.len);
@@ -95,14 +96,15 @@ static bool is_wanted(const struct fabric *f, slice account)
     return account.len == 0 || (pool_size(f) > 0 && pool_is_dedicated(f, account));
 }
 
-static bool dials_configured_url(const struct known_server *s, const struct fabric_url *url, slice account)
+static bool is_dialled_at_configured_url(const struct known_server *s, const struct fabric_url *url,
+                                         slice account)
 {
     return !s->dial.over && s->explicit && same_url(url, &s->url) && slice_eq(account, s->account);
 }
 
 static void dial_configured_url(struct fabric *f, const struct fabric_url *url, slice account)
 {
-    struct known_server *s = new_server(f, url, account);
+    struct known_server *s = new_known_server(f, url, account);
     s->explicit = true;
     s->dial.tries = 0;
     add_server(f, s);
@@ -111,7 +113,7 @@ static void dial_configured_url(struct fabric *f, const struct fabric_url *url, 
 static void add_explicit(struct fabric *f, const struct fabric_url *url, slice account)
 {
     for (const struct known_server *s = f->servers; s != NULL; s = s->next) {
-        if (dials_configured_url(s, url, account))
+        if (is_dialled_at_configured_url(s, url, account))
             return;
     }
     dial_configured_url(f, url, account);
@@ -131,11 +133,11 @@ void servers_dial_other_addresses(struct route *r)
 {
     struct fabric *f = fabric_of(r);
     const struct known_server *own = server_of(r->link.dial);
-    if (own->extra || !dials_configured_url(own, &own->url, own->account) ||
+    if (own->extra || !is_dialled_at_configured_url(own, &own->url, own->account) ||
         own->dial.found < SPLIT_ADDRESSES)
         return;
     for (const struct known_server *s = f->servers; s != NULL; s = s->next) {
-        if (!s->extra && dials_configured_url(s, &own->url, own->account) && !has_route(f, s))
+        if (!s->extra && is_dialled_at_configured_url(s, &own->url, own->account) && !has_route(f, s))
             return;
     }
     dial_configured_url(f, &own->url, own->account);
@@ -251,7 +253,7 @@ void servers_discovered(const struct route *by, slice host, uint16_t port, slice
 {
     struct fabric *f = fabric_of(by);
     const struct fabric_url url = {.host = host, .port = port};
-    struct known_server *s = is_wanted(f, account) ? new_server(f, &url, account) : NULL;
+    struct known_server *s = is_wanted(f, account) ? new_known_server(f, &url, account) : NULL;
     if (s == NULL)
         return;
     s->gossip = gossip;
@@ -278,7 +280,7 @@ void servers_add_dedicated(struct route *r)
 
 void servers_dial_next(struct route *r)
 {
-    struct known_server *s = new_server(fabric_of(r), dial_url(r->link.dial), SLICE_EMPTY);
+    struct known_server *s = new_known_server(fabric_of(r), dial_url(r->link.dial), SLICE_EMPTY);
     s->extra = true;
     s->dial.prefer = r->link.dial->addr;
     s->gossip = server_of(r->link.dial)->gossip;

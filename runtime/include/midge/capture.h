@@ -7,14 +7,14 @@
  * `protocol` is a name of codec_protocol_name or empty (not known); other keys of the header mean nothing and
  * are skipped. `time` is nanoseconds since `started`. Connections are numbered as the writer likes; a number
  * is used again only after both directions were closed. `direction` is 0 for bytes of the side that opened
- * the connection, 1 for the other. `bytes` are what was read at once; no bytes: this direction was closed.
- * Records come in the order of time.
+ * the connection, 1 for the other. `bytes` is the result of one read, and is empty if that direction was
+ * closed. Records come in the order of time.
  *
  * `midge capture` writes a map before the records of each connection: {"time": ns, "connection": n, "dialer":
  * "ADDRESS:PORT", "acceptor": "ADDRESS:PORT"}. codec_capture_next skips it.
  *
- * The reader is bounded: it believes no length before the bytes are there, and takes records of at most
- * CODEC_CAPTURE_BYTES_MAX bytes (writers cut longer ones). Nothing is allocated. */
+ * The reader is bounded: it trusts no length until the bytes have arrived, and accepts records of at most
+ * CODEC_CAPTURE_BYTES_MAX bytes (writers split longer ones). Nothing is allocated. */
 #ifndef MIDGE_CAPTURE_H
 #define MIDGE_CAPTURE_H
 

@@ -150,19 +150,18 @@ CODEC_INLINE void codec_client_messages_taken(struct codec_client *p, size_t n);
 /* True when the next byte is the first of a verb. (A server that waits for CONNECT looks at that byte.) */
 CODEC_INLINE bool codec_client_at_verb(const struct codec_client *p);
 
-/* Returns the number of bytes of the event as a client sends it, and writes them unless that is more than
- * cap. Returns 0 if codec_client_check (refusal.h) refuses the event. Every event of the parser can be
- * written.
+/* Encodes the event as a client sends it, and returns its size. Writes nothing if that size exceeds cap.
+ * Returns 0 if codec_client_check (refusal.h) refuses the event. Every event of the parser can be written.
  *
  * These rules let a program build an event, or edit a parsed one:
  *
- *  - A payload that is not empty is always written. `size` must be its length, or 0, which stands for that.
+ *  - A payload that is not empty is always written. `size` must be its length, or 0 to use that length.
  *  - With an empty payload and without payload_complete, only the line is written. The caller then sends
  *    `size` bytes and a PAYLOAD event, which is any remaining bytes and CRLF.
  *  - A message has a reply exactly if `reply` is not empty.
  *  - An UNSUB has a maximum if has_max is set or `max` is not 0.
- *  - Numbers win over their texts. size_text, hdr_text and max_text are written only if they say the same.
- *  - A PUB has no hdr_size: make it an HPUB. `line` is ignored, except in the odd HMSG. */
+ *  - size_text, hdr_text and max_text are written only if they agree with the numeric fields.
+ *  - A PUB has no hdr_size: make it an HPUB. `line` is ignored, except in CODEC_CLIENT_HMSG. */
 CODEC_API size_t codec_client_encode(const struct codec_client_event *event, uint8_t *out, size_t cap);
 
 /* ------------------------------------------------------------------------------ server to client */

@@ -174,11 +174,11 @@ CODEC_API bool codec_fabric_queue_next(codec_slice *queues, codec_slice *queue);
 /* No line of such a message is longer, without its payload. */
 CODEC_INLINE size_t codec_fabric_msg_room(const struct codec_fabric_msg *m);
 
-/* Returns the number of bytes of the event in the dialect, and writes them unless that is more than cap.
- * Returns 0 if codec_fabric_check (refusal.h) refuses the event. Payloads follow the rules of
- * codec_client_encode. The encoder ignores line, size_text, hdr_text, weight_text and queue_count, and the
- * weight unless a queue gains interest. On a route, the caller gives an account exactly if the peer expects
- * one. INFO gets no blank before its CRLF: add it to the text where a route or leaf node wants one. */
+/* Encodes the event in the dialect and returns its size, but writes nothing if the size exceeds cap. Returns
+ * 0 if codec_fabric_check (refusal.h) refuses the event. Payloads follow the rules of codec_client_encode.
+ * The encoder ignores line, size_text, hdr_text, weight_text and queue_count, and uses the weight only in a
+ * queue SUB. On a route, set the account exactly if the peer expects one. No blank is written before the CRLF
+ * of an INFO: add it to the text if the peer needs one. */
 CODEC_API size_t codec_fabric_encode(enum codec_fabric_dialect dialect,
                                      const struct codec_fabric_event *event, uint8_t *out, size_t cap);
 

@@ -3,8 +3,8 @@
  *     RS+ account subject [queue weight]             interest, from the acceptor to the solicitor
  *     RS- account subject [queue]
  *     A+ account, A- account                         interest of a whole account
- *     RMSG, HMSG account subject ...                 messages, from the solicitor to the acceptor; forms of
- * route.h CONNECT, INFO, PING, PONG, +OK, -ERR           as a client; commands and gossip are INFO lines, too
+ *     RMSG, HMSG account subject ...                 messages from the solicitor, as in route.h
+ *     CONNECT, INFO, PING, PONG, +OK, -ERR           as a client; commands and gossip are INFO lines, too
  *
  * The direction of a line is the caller's to judge. */
 #ifndef MIDGE_GATEWAY_H

@@ -4,9 +4,9 @@
  *     name: value CR LF                         any number of these
  *     CR LF
  *
- * Three ways to look at one. The parser (codec_headers_next) checks it line by line, for clients and tools.
- * The lookup (codec_headers_get) finds one header before the empty line, and validates nothing. The
- * writers build a block, or rewrite one. */
+ * The parser (codec_headers_next) validates a block line by line, for clients and tools. The lookup
+ * (codec_headers_get) finds one header before the empty line, and validates nothing. The writers build a
+ * block, or rewrite one. */
 #ifndef MIDGE_HEADERS_H
 #define MIDGE_HEADERS_H
 
@@ -62,15 +62,14 @@ CODEC_API const char *codec_headers_error_text(int kind);
 
 /* ---------------------------------------------------------------------------------------- lookup */
 
-/* The first header of that name: the exact bytes of the name, behind a CR LF (so never at the start of the
- * block) and followed at once by a colon. The value is what stands behind the colon and any spaces, up to the
- * CR LF (or the end). false: there is none. The search ends at the first empty line, so a body that follows
- * the block cannot pose as a header. */
+/* Finds the first header with this name, and returns false if there is none. The name must match exactly,
+ * follow a CR LF, and be followed directly by a colon. *value is the text after the colon and any spaces, up
+ * to the CR LF or the end. The search ends at the first empty line, so a body cannot pose as a header. */
 CODEC_API bool codec_headers_get(codec_slice block, codec_slice name, codec_slice *value);
 
-/* Unchecked: trusts its caller to pass no body. It also searches after an empty line, as nats-server does. A
- * server or proxy needs it, because servers append their headers to a malformed block, and obey what they
- * find there. */
+/* Like codec_headers_get, but also searches after an empty line, as nats-server does, so `block` must not
+ * include the body. A server or proxy needs this, because servers append their headers even to a malformed
+ * block, and act on the headers that they find after its empty line. */
 CODEC_API bool codec_headers_get_unchecked(codec_slice block, codec_slice name, codec_slice *value);
 
 /* --------------------------------------------------------------------------------------- writers */
@@ -93,8 +92,8 @@ CODEC_API void codec_headers_begin(struct codec_out *out, unsigned status, codec
 CODEC_API void codec_headers_field(struct codec_out *out, codec_slice name, codec_slice value);
 CODEC_API void codec_headers_end(struct codec_out *out);
 
-/* The block without the first header of that name (found as codec_headers_get_unchecked does); nothing at all
- * when no header and no status is left. */
+/* Writes the block without the first header of that name, as codec_headers_get_unchecked finds it. Writes
+ * nothing if neither a header nor a status remains. */
 CODEC_API void codec_headers_remove(struct codec_out *out, codec_slice block, codec_slice name);
 
 /* The block without any header of that name. */

@@ -1,21 +1,21 @@
 /* http.h: HTTP/1.1 messages, for the monitoring port, for WebSocket upgrades and for CONNECT through a proxy.
  *
  * A message comes as a start line (REQUEST or RESPONSE), one HEADER each, END of the head, and its body as
- * DATA in the pieces that are at hand, then DONE. How the body ends is found as RFC 9112, section 6.3, says:
- * chunked coding, Content-Length, or (responses) the end of the connection. A request that could be read in
- * two ways (both lengths, two lengths that differ, a coding other than chunked) is refused. After DONE the
- * next message may follow.
+ * DATA events for the bytes that have arrived, then DONE. How the body ends is found as RFC 9112, section
+ * 6.3, says: chunked coding, Content-Length, or (responses) the end of the connection. A request that could
+ * be read in two ways (both lengths, two lengths that differ, a coding other than chunked) is refused. After
+ * DONE the next message may follow.
  *
  *     codec_http_init(&parser, CODEC_HTTP_REQUESTS);
  *     while ((rc = codec_http_next(&parser, &in, &event)) == CODEC_EVENT) ...
  *
- * After a 101 response, or a request that the server answers so, the bytes behind END are another protocol's:
- * stop calling (`upgrade` tells that one is offered). A response to HEAD, or a 2xx to CONNECT, has no body
+ * After a 101 response, or a request that gets one, the bytes after END belong to another protocol, so stop
+ * parsing (`upgrade` shows that an upgrade is offered). A response to HEAD, or a 2xx to CONNECT, has no body
  * whatever its headers say: call codec_http_no_body after its END.
  *
- * One empty line before a request is passed over. As the Go server does: a bare LF ends a line of the head (a
- * chunked body needs CRLF), HTTP/1.0 is taken, header names are compared in any letter case. Unlike it:
- * folded header lines are refused, as RFC 9112 allows. Limits: max_head bytes for start line and headers
+ * One empty line before a request is skipped. As in the Go server, a bare LF ends a line of the head (a
+ * chunked body needs CRLF), HTTP/1.0 is accepted, and header names ignore case. Unlike the Go server, it
+ * refuses folded header lines, as RFC 9112 allows. Limits: max_head bytes for start line and headers
  * together. Nothing is allocated. Rules of calls: codec.h. */
 #ifndef MIDGE_HTTP_H
 #define MIDGE_HTTP_H

@@ -269,8 +269,8 @@ struct codec_mqtt_filter {
 CODEC_API bool codec_mqtt_filter_next(codec_slice *filters, bool with_options,
                                       struct codec_mqtt_filter *filter);
 
-/* Returns the number of bytes of one entry of such a list, and writes them unless that is more than cap.
- * Returns 0 if codec_mqtt_filter_check refuses the entry. */
+/* Encodes one entry of the filter list of a SUBSCRIBE or UNSUBSCRIBE, and returns its size. Writes nothing if
+ * that size exceeds cap. Returns 0 if codec_mqtt_filter_check refuses the entry. */
 CODEC_API size_t codec_mqtt_filter_encode(const struct codec_mqtt_filter *filter, bool with_options,
                                           uint8_t *out, size_t cap);
 
@@ -312,19 +312,20 @@ CODEC_INLINE size_t codec_mqtt_payload_left(const struct codec_mqtt *p);
  * When all are taken no PAYLOAD event follows. */
 CODEC_API void codec_mqtt_payload_taken(struct codec_mqtt *p, size_t n);
 
-/* Returns the number of bytes of the event, and writes them unless that is more than cap. Returns 0 if
+/* Encodes the event and returns its size, but writes nothing if the size exceeds cap. Returns 0 if
  * codec_mqtt_check (refusal.h) refuses the event. Set `version` to 4 or 5; a CONNECT has its level instead.
  *
- *  - A payload that is not empty is always written. `size` must be its length, or 0, which stands for that.
+ *  - A payload that is not empty is always written. `size` must be its length, or 0 to use that length.
  *  - With an empty payload and without payload_complete, a PUBLISH is only its head. The caller then sends
  *    `size` bytes, which is also what a PAYLOAD event writes.
  *  - A user name, password or will is written if it is not empty, or if its has_ flag is set. To remove one
  *    from a parsed CONNECT, clear the flag and empty the field. Clearing only the flag is refused.
  *  - A reason code must pass codec_mqtt_reason_is_valid (mqtt_reason.h). A CONNACK that reports a failure has
  *    no session, and a response topic is not empty. The parser accepts packets that break these rules.
- *  - Version 4 omits properties, and reason codes outside CONNACK and SUBACK. Such a code may be any that is
- *    no failure. QoS 0 omits the packet id.
- *  - The encoder ignores a CONNECT's `flags` and a list's `count`. It does not know which side you are. */
+ *  - Version 4 omits properties, and reason codes outside CONNACK and SUBACK. An omitted code must not be a
+ * failure. QoS 0 omits the packet id.
+ *  - The encoder ignores a CONNECT's `flags` and a list's `count`. It does not check who may send a packet.
+ */
 CODEC_API size_t codec_mqtt_encode(const struct codec_mqtt_event *event, uint8_t *out, size_t cap);
 
 /* "CONNECT" ...; "" when the type is not known. */

@@ -1,10 +1,9 @@
-/* proxy.h: the PROXY protocol, versions 1 (a text line) and 2 (binary): who the client of a load balancer is.
+/* proxy.h: the PROXY protocol, versions 1 (a text line) and 2 (binary): a load balancer's client address.
  *
  * The header comes once, before any other byte of a connection, TLS included. The first 6 bytes decide:
  * "PROXY " is version 1, 0D 0A 0D 0A 00 0D is version 2, anything else is no header and stays unread. Source:
- * the HAProxy specification, read as Go nats-server 2.15 reads it:
- * words of a version 1 line are divided by any amount of white space, ports may have leading zeros, only
- * stream transports are taken.
+ * the HAProxy specification, read as Go nats-server 2.15 reads it: words of a version 1 line are divided by
+ * any amount of white space, ports may have leading zeros, and only stream transports are accepted.
  *
  * Limits: a version 1 line is at most 107 bytes with its CR LF; a version 2 header at most 16 + 65,535.
  * Nothing is allocated. Rules of calls: codec.h. */

@@ -46,7 +46,7 @@ enum codec_refusal {
     CODEC_REFUSED_PROPERTY,
     CODEC_REFUSED_EMPTY_LIST,   /* MQTT: no filters, or no reason codes */
     CODEC_REFUSED_NO_TOPIC,     /* topic.h: no topic leads to this subject */
-    CODEC_REFUSED_NO_PAYLOAD,   /* writers only: the event is a head whose payload is missing */
+    CODEC_REFUSED_NO_PAYLOAD,   /* writers only: the event announces a payload but lacks it */
     CODEC_REFUSED_REASON_CODE,  /* MQTT: the packet cannot have this code in this version */
     CODEC_REFUSED_PARTIAL_EDIT, /* MQTT: a has_ flag was cleared, but its field is not empty */
 };

@@ -1,9 +1,9 @@
 /* wire.h: one interface to the parsers of all protocols, for tools that decode any stream and for tests. A
  * server calls each parser directly.
  *
- * A stream is one direction of a connection. What the other direction says may matter (MQTT's version): a
- * tool that has both lets each learn of the other's events. Bounds and rules of calls are those of the
- * protocols: codec.h. */
+ * A stream is one direction of a connection. Parsing it may depend on the other direction, as for MQTT's
+ * version, so a tool that has both passes each one's events to the other. codec.h has the limits and calling
+ * rules. */
 #ifndef MIDGE_WIRE_H
 #define MIDGE_WIRE_H
 

@@ -26,8 +26,7 @@ static void put_usage(const struct js_call *call, struct codec_json_writer *w,
     const struct js_api_sink *sink = &call->api->options.sink;
     struct js_usage used = sink->usage(sink->ctx, a->name, replicas);
     struct catalog_totals t = catalog_account_totals(a, replicas);
-    /* Unless an account has a limit per replica count (R1, R3), its limit counts the bytes of every replica.
-     */
+    /* Without tiered limits (R1, R3), the account's limit counts the bytes of every replica. */
     for (uint64_t r = 2; !a->limits.tiered && r <= JS_REPLICAS_MAX; r++) {
         const struct catalog_totals of_tier = catalog_account_totals(a, (int64_t)r);
         t.reserved[STORE_MEMORY] += (r - 1) * of_tier.reserved[STORE_MEMORY];
@@ -95,7 +94,7 @@ void start_account_purge(struct js_call *call)
         call_refuse(call);
         return;
     }
-    struct catalog_account *a = catalog_account(call->api->options.meta, name);
+    struct catalog_account *a = catalog_find_account(call->api->options.meta, name);
     while (a != NULL && a->streams.count > 0)
         catalog_stream_drop(a->streams.items[a->streams.count - 1].value);
     call_tasks(call, JS_ACCOUNT_PURGE, 1)->account = name;

@@ -25,10 +25,10 @@ struct advisory {
     struct codec_json_writer w;
 };
 
-/* Starts an advisory on PREFIX event [. stream] and writes its members up to `timestamp`. Returns false if
- * the subject has no subscriber. */
-static bool begin_any(struct advisory *a, const struct js_api *api, slice account, const char *event,
-                      slice stream, const char *type, int64_t now)
+/* Starts an advisory on the subject <PREFIX><event>[.<stream>], and writes its JSON members up to
+ * `timestamp`. Returns false if the subject has no subscriber. */
+static bool begin_advisory(struct advisory *a, const struct js_api *api, slice account, const char *event,
+                           slice stream, const char *type, int64_t now)
 {
     const struct js_api_sink *sink = &api->options.sink;
     char id[JS_ID_LEN], full[96];
@@ -53,11 +53,11 @@ static bool begin_any(struct advisory *a, const struct js_api *api, slice accoun
     return true;
 }
 
-/* Like begin_any, and also writes the member `stream`. */
-static bool begin(struct advisory *a, const struct js_api *api, slice account, const char *event,
-                  slice stream, const char *type, int64_t now)
+/* Like begin_advisory, and also writes the member `stream`. */
+static bool begin_stream_advisory(struct advisory *a, const struct js_api *api, slice account,
+                                  const char *event, slice stream, const char *type, int64_t now)
 {
-    if (!begin_any(a, api, account, event, stream, type, now))
+    if (!begin_advisory(a, api, account, event, stream, type, now))
         return false;
     if (stream.len > 0)
         codec_json_put_string(&a->w, "stream", stream);
@@ -90,7 +90,7 @@ static void end(struct advisory *a)
 void advise_audit(struct js_call *call, slice response)
 {
     struct advisory a;
-    if (!begin(&a, call->api, call->r.account, "API", SLICE_EMPTY, "api_audit", call->now))
+    if (!begin_stream_advisory(&a, call->api, call->r.account, "API", SLICE_EMPTY, "api_audit", call->now))
         return;
     codec_json_put_string(&a.w, "server", call->api->options.server);
     put_client(&a, call->r.client);
@@ -105,8 +105,8 @@ void advise_audit(struct js_call *call, slice response)
 void advise_limit(struct js_api *api, size_t dropped, int64_t now)
 {
     struct advisory a;
-    if (!begin(&a, api, api->options.system_account, "API.LIMIT_REACHED", SLICE_EMPTY, "api_limit_reached",
-               now))
+    if (!begin_stream_advisory(&a, api, api->options.system_account, "API.LIMIT_REACHED", SLICE_EMPTY,
+                               "api_limit_reached", now))
         return;
     codec_json_put_string(&a.w, "server", api->options.server);
     put_domain(&a);
@@ -120,7 +120,7 @@ static void advise_action(struct js_api *api, slice account, slice stream, const
     struct advisory a;
     char name[32];
     snprintf(name, sizeof(name), "STREAM.%s", event);
-    if (!begin(&a, api, account, name, stream, "stream_action", now))
+    if (!begin_stream_advisory(&a, api, account, name, stream, "stream_action", now))
         return;
     codec_json_put_string(&a.w, "action", slice_str(action));
     put_domain(&a);
@@ -145,8 +145,8 @@ void advise_stream_restored(struct js_api *api, const struct js_transfer *t, int
 void advise_snapshot_create(const struct js_call *call, slice state)
 {
     struct advisory a;
-    if (!begin(&a, call->api, call->r.account, "STREAM.SNAPSHOT_CREATE", call->stream, "snapshot_create",
-               call->now))
+    if (!begin_stream_advisory(&a, call->api, call->r.account, "STREAM.SNAPSHOT_CREATE", call->stream,
+                               "snapshot_create", call->now))
         return;
     codec_json_key(&a.w, SLICE_LIT("state"));
     codec_json_raw(&a.w, state);
@@ -158,8 +158,8 @@ void advise_snapshot_create(const struct js_call *call, slice state)
 void advise_restore_create(const struct js_call *call)
 {
     struct advisory a;
-    if (!begin(&a, call->api, call->r.account, "STREAM.RESTORE_CREATE", call->stream, "restore_create",
-               call->now))
+    if (!begin_stream_advisory(&a, call->api, call->r.account, "STREAM.RESTORE_CREATE", call->stream,
+                               "restore_create", call->now))
         return;
     put_client(&a, call->r.client);
     put_domain(&a);
@@ -169,7 +169,8 @@ void advise_restore_create(const struct js_call *call)
 void advise_snapshot_complete(struct js_api *api, const struct js_transfer *t, const char *error, int64_t now)
 {
     struct advisory a;
-    if (!begin(&a, api, t->account, "STREAM.SNAPSHOT_COMPLETE", t->stream, "snapshot_complete", now))
+    if (!begin_stream_advisory(&a, api, t->account, "STREAM.SNAPSHOT_COMPLETE", t->stream,
+                               "snapshot_complete", now))
         return;
     js_time_put(&a.w, "start", t->start);
     js_time_put(&a.w, "end", now);
@@ -183,7 +184,8 @@ void advise_snapshot_complete(struct js_api *api, const struct js_transfer *t, c
 void advise_restore_complete(struct js_api *api, const struct js_transfer *t, int64_t now)
 {
     struct advisory a;
-    if (!begin(&a, api, t->account, "STREAM.RESTORE_COMPLETE", t->stream, "restore_complete", now))
+    if (!begin_stream_advisory(&a, api, t->account, "STREAM.RESTORE_COMPLETE", t->stream, "restore_complete",
+                               now))
         return;
     js_time_put(&a.w, "start", t->start);
     js_time_put(&a.w, "end", now);
@@ -197,7 +199,7 @@ static void advise_abandoned(struct js_api *api, slice to, slice account, slice 
                              const char *reason, int64_t now)
 {
     struct advisory a;
-    if (!begin_any(&a, api, to, "STREAM.BATCH_ABANDONED", stream, "stream_batch_abandoned", now))
+    if (!begin_advisory(&a, api, to, "STREAM.BATCH_ABANDONED", stream, "stream_batch_abandoned", now))
         return;
     if (account.len > 0)
         codec_json_put_string(&a.w, "account", account);

@@ -98,7 +98,7 @@ static bool is_delete_or_purge(const struct route *r)
 /* Returns whether another request may be in flight. Each account keeps a small share of the limit even when
  * other accounts have used it up. Deletes and purges have a higher limit, so that other requests cannot crowd
  * them out. */
-static bool has_room(struct js_api *api, slice account, const struct route *r)
+static bool is_within_inflight_limit(struct js_api *api, slice account, const struct route *r)
 {
     size_t limit = is_read_only(r) ? api->options.max_info_inflight : api->options.max_inflight;
     limit += is_delete_or_purge(r) ? limit / 2 : 0;
@@ -155,15 +155,15 @@ static void count_dropped_request(struct js_api *api, int64_t now)
 }
 
 /* Returns whether there is memory for the request. Parsing copies a large body several times. */
-static bool has_memory(const struct js_api *api, const struct js_api_request *r)
+static bool has_memory_to_parse(const struct js_api *api, const struct js_api_request *r)
 {
     enum { LARGE = 1 << 20, COPIES = 8 };
     return r->data.len <= LARGE || memory_budget_admits(api->options.memory, COPIES * (int64_t)r->data.len);
 }
 
-/* Returns whether there is memory for another list or info request. Running tasks build their replies later,
- * so their memory is counted in advance. A few always run, so that an operator can look at a full server. */
-static bool may_read(const struct js_api *api, const struct route *route)
+/* Returns whether there is memory for another list or info request. The replies of running tasks are counted
+ * in advance. A few requests always pass, so that an operator can inspect a server that is out of memory. */
+static bool has_memory_for_list_or_info(const struct js_api *api, const struct route *route)
 {
     enum { TASK_BYTES = 4 << 10, FEW_TASKS = 256 };
     return !is_read_only(route) ||
@@ -189,13 +189,14 @@ void js_api_request(struct js_api *api, const struct js_api_request *r, int64_t 
         change_log_consumer_reset(api, r);
         return;
     }
-    struct js_call *call =
-        has_room(api, r->account, route) && has_memory(api, r) ? call_new(api, route, r, now) : NULL;
+    struct js_call *call = is_within_inflight_limit(api, r->account, route) && has_memory_to_parse(api, r)
+                               ? call_new(api, route, r, now)
+                               : NULL;
     if (call == NULL)
         count_dropped_request(api, now);
     else if (!call_is_ours(call, route->asked))
         return;
-    else if (may_read(api, route))
+    else if (has_memory_for_list_or_info(api, route))
         route->start(call);
     else
         call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -298,7 +299,7 @@ bool js_api_level_too_high(slice hdr)
 
 struct catalog_account *call_account(const struct js_call *call)
 {
-    return catalog_account(call->api->options.meta, call->r.account);
+    return catalog_find_account(call->api->options.meta, call->r.account);
 }
 
 bool call_check_api_level(struct js_call *call)
@@ -573,7 +574,7 @@ void call_refuse(struct js_call *call)
         call_drop(call);
         return;
     }
-    /* A stream that has failed must not be reported as missing, because a client would then create it. */
+    /* A stream that could not be recovered is not reported as missing, or a client would create it anew. */
     if (call->failure.error == JS_ERR_STREAM_NOT_FOUND && call_stream_has_failed(call))
         js_fail_text(&call->failure, JS_ERR_STREAM_OFFLINE_REASON, "%s",
                      "it could not be recovered, and the server's log says why");

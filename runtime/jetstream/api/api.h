@@ -91,7 +91,7 @@ struct js_snapshot_request {
     int64_t window_size; /* the most unacknowledged bytes */
     bool no_consumers;
     bool check; /* verify all messages first */
-    bool runs;  /* The reply lists the server runs that have written the stream (stream/runs.h). */
+    bool runs;  /* The reply lists the server's runs that have written to the stream (stream/runs.h). */
 };
 
 /* Names the cluster that a restore tries first, unless the stream's placement names one. */
@@ -107,7 +107,7 @@ struct js_replace_request {
     slice id;             /* for JS_SERVER_REMOVE: its id; empty: use `peer` */
     bool wait;            /* keep the server until the others have the data */
     bool keep_copies;     /* for JS_SERVER_REMOVE: refuse what meta_lead_check_leave refuses */
-    bool gives_up_copies; /* Streams whose only copy is on the removed server begin again, empty. */
+    bool gives_up_copies; /* The user accepts that streams with no other replica are recreated empty. */
 };
 
 struct js_move_request {
@@ -229,8 +229,8 @@ struct js_api_sink {
     /* Returns true if the stored stream could not be recovered and nothing is about to open it. May be
      * NULL. */
     bool (*has_failed)(void *ctx, slice account, slice stream);
-    /* Is called for each refusal. Returns true if the sink will retry or refuse the request later, so that
-     * this refusal is not sent. May be NULL. */
+    /* Called before a request gets an error reply. Returns true to suppress that reply, because the sink will
+     * retry or refuse the request later. May be NULL. */
     bool (*postpone)(void *ctx, slice reply, const struct js_failure *);
 };
 
@@ -263,8 +263,8 @@ struct js_api_options {
 /* ---- lifecycle and requests ---- */
 
 struct js_api *js_api_new(const struct js_api_options *);
-/* Logs which user has made the change of a finished task, if it has changed anything. js_api_done calls this
- * itself. A task without a call must be a purge or a message delete. */
+/* Logs the change that a finished task has made, if any, and the user that requested it. js_api_done calls
+ * this itself. If the task belongs to no js_call, it must be a purge or a message delete. */
 void js_api_log_change(const struct js_api *, const struct js_task *, const struct js_task_result *);
 /* Frees the engine, which may be NULL, and all tasks. Unfinished requests get no reply, and js_api_done
  * must not be called for their tasks. */
@@ -324,7 +324,7 @@ void js_api_batch_abandoned(struct js_api *, slice account, slice stream, slice 
 
 /* Returns the number of unfinished requests. */
 size_t js_api_inflight(const struct js_api *);
-/* [any thread] Returns about how many unfinished requests the account has. Accounts can share a counter. */
+/* [any thread] Counts the unfinished requests of the account, and of others in the same hash slot. */
 size_t js_api_count_inflight_requests(const struct js_api *, slice account);
 
 /* ---- backups and restores, which continue after their tasks have been completed ---- */
@@ -344,7 +344,7 @@ struct js_transfer {
 /* Publishes the advisory for the end of a backup. `error` is NULL on success. */
 void js_api_snapshot_ended(struct js_api *, const struct js_transfer *, const char *error, int64_t now);
 /* Ends a restore. On success the stream becomes visible; the caller has already added its consumers with
- * catalog_consumer_load. On failure its name is released. With `silent`, because the client has gone, there
+ * catalog_insert_consumer. On failure its name is released. With `silent`, because the client has gone, there
  * is no reply and no RESTORE_COMPLETE advisory. */
 void js_api_restore_ended(struct js_api *, const struct js_transfer *, bool silent, int64_t now);
 /* Only sends the failure to a waiting client, because the stream's name is no longer this restore's. */

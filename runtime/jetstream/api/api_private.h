@@ -22,7 +22,7 @@ struct js_api {
     size_t inflight;
     size_t tasks;         /* The number of tasks that the unfinished calls have allocated. */
     size_t info_inflight; /* The number of unfinished calls that request names, lists or infos. */
-    /* The unfinished calls by account hash: [0] counts changes, [1] reads. Any thread may read them. */
+    /* Unfinished calls by account hash: [0] counts changes, [1] reads. Any thread may read this. */
     atomic_size_t by_account[API_SHARES][2];
     /* The calls that wait to send their error, oldest first. From `undated` on they have no `due` yet. */
     struct js_call *delayed, *last_delayed, *undated;
@@ -132,7 +132,7 @@ void call_run(struct js_call *);
 void call_run_one(struct js_call *, enum js_task_kind);
 /* Works like call_refuse, but of a consumer's replicas only the leader replies. */
 void call_refuse_at_leader(struct js_call *);
-/* Allocates one task with its `room`, so that call_run needs no memory. */
+/* Allocates the call's single task in advance, so that call_run needs no memory. */
 void call_reserve_task(struct js_call *, enum js_task_kind);
 
 /* These four functions end the call. */
@@ -145,8 +145,8 @@ bool call_failed(struct js_call *, const struct js_task_result *);
 
 /* ---- change_log.c ---- */
 
-/* Logs the request if it resets a consumer. The consumer serves such a request itself, and does not know the
- * requester. */
+/* Logs the request if it resets a durable consumer. The API must do this, because the consumer, which serves
+ * the request, does not know the requester. */
 void change_log_consumer_reset(const struct js_api *, const struct js_api_request *);
 
 /* ---- body.c ---- */

@@ -1,5 +1,5 @@
-/* bodies.h: the bodies of requests that both the API and its guard (request_guard.h) parse, so that the two
- * cannot read a request differently. The handlers define the tables, which any thread may use. */
+/* bodies.h: the request bodies that both the API and its permission check (request_guard.h) parse. Sharing
+ * the tables makes them read a request alike. The handlers define them. Any thread may use them. */
 #ifndef JETSTREAM_API_BODIES_H
 #define JETSTREAM_API_BODIES_H
 

@@ -45,9 +45,9 @@ static bool read_lenient(struct js_call *call, const struct codec_json_table *ta
     return js_document_read(table, into, call->r.data, false, &call->failure);
 }
 
-/* Each token of a subject may become a node in several indexes, whose allocation cannot fail. So a body with
- * very many needs room under the memory limit. */
-static bool subjects_fit_memory(const struct js_call *call)
+/* Each subject token may become a node in several indexes, and a failed allocation there ends the process. So
+ * a body with very many tokens is first checked against the memory limit. */
+static bool has_memory_for_request_subjects(const struct js_call *call)
 {
     enum { FEW_TOKENS = 1024, BYTES_PER_TOKEN = 512 };
     int64_t tokens = 0;
@@ -62,7 +62,7 @@ void *js_body_read(struct js_call *call, const struct codec_json_table *table, b
 {
     call->body = must_calloc(1, table->size);
     call->body_table = table;
-    if (!subjects_fit_memory(call))
+    if (!has_memory_for_request_subjects(call))
         js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     else if (js_document_read(table, call->body, call->r.data, strict, &call->failure) ||
              (strict && call->api->options.lenient && read_lenient(call, table, call->body)))

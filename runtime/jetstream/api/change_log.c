@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { TEXT_MAX = 256 }; /* the most bytes that are logged of a text that a client has chosen */
+enum { TEXT_MAX = 256 }; /* client-chosen texts are cut to this many bytes in the log */
 
 struct change {
     const char *action;
@@ -84,7 +84,7 @@ static void log_change(const struct js_api *api, const struct change *c, bool is
     }
 }
 
-/* Returns the action of a task that has succeeded, or NULL if it needs no line. */
+/* Returns the words that name a successful task in the server's log, or NULL if the task is not logged. */
 static const char *logged_action_of_task(const struct js_task *t)
 {
     const struct js_call *call = t->call;
@@ -115,8 +115,8 @@ static const char *logged_action_of_task(const struct js_task *t)
 
 void js_api_log_change(const struct js_api *api, const struct js_task *t, const struct js_task_result *result)
 {
-    /* If another server replies (`elsewhere`), this one is the meta leader, which logs the change. A purge or
-     * a message delete is the exception: the server that performs it logs it. */
+    /* With result->elsewhere, this server is the meta leader and another server replies. The meta leader logs
+     * every change but a purge or a message delete. The server that performs those logs them. */
     const bool is_of_stream = t->kind == JS_STREAM_PURGE || t->kind == JS_MSG_DELETE;
     const bool has_purged_some = t->kind == JS_STREAM_PURGE && result->count > 0;
     if ((result->failure != NULL && !has_purged_some) || (result->elsewhere && is_of_stream))
@@ -144,7 +144,7 @@ void change_log_consumer_reset(const struct js_api *api, const struct js_api_req
     if (!slice_starts(r->subject, prefix) || r->reply.len == 0 ||
         !codec_subject_token(&c.consumer, &c.stream))
         return;
-    const struct catalog_account *account = catalog_account(api->options.meta, r->account);
+    const struct catalog_account *account = catalog_find_account(api->options.meta, r->account);
     const struct catalog_stream *stream = account != NULL ? catalog_stream(account, c.stream) : NULL;
     const struct catalog_consumer *consumer = stream != NULL ? catalog_consumer(stream, c.consumer) : NULL;
     if (consumer == NULL || consumer->config.durable_name.len == 0 || !js_reset_read(r->data, &seq, &why))

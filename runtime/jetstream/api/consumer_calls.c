@@ -179,7 +179,8 @@ static bool uses_streams_subject(const struct consumer_config *c, const struct s
     return to.len > 0 && slice_eq(to, consumer_settings_of(c).dead_letter);
 }
 
-/* The settings are the midge.* keys of `old` and of the stream. Returns false on allocation failure. */
+/* Copies `config`, and adds the midge.* metadata that it inherits from the consumer's `old` metadata and from
+ * the stream. Returns false on allocation failure. */
 static bool copy_config_with_inherited_settings(struct consumer_config *own, struct consumer_config config,
                                                 const struct codec_json_map *old,
                                                 const struct stream_config *stream)
@@ -188,8 +189,8 @@ static bool copy_config_with_inherited_settings(struct consumer_config *own, str
     const struct codec_json_map offered = consumer_settings_from_stream(&config, stream, room);
     bool pins = js_metadata_get(&config.metadata, JS_PIN_KEY).len == 0 &&
                 js_metadata_get(old, JS_PIN_KEY).len == 0 &&
-                consumer_settings_differ_from_stream(&config, old, stream);
-    struct codec_json_pair *kept = js_metadata_keep_settings(&config.metadata, old, &offered);
+                consumer_overrides_stream_settings(&config, old, stream);
+    struct codec_json_pair *kept = js_metadata_keep_omitted_settings(&config.metadata, old, &offered);
     struct codec_json_pair *pinned = pins ? js_metadata_set_pin_key(&config.metadata) : NULL;
     struct codec_json_pair *inherited = consumer_settings_inherit(&config, stream);
     bool copied = consumer_config_copy(own, &config);
@@ -199,9 +200,10 @@ static bool copy_config_with_inherited_settings(struct consumer_config *own, str
     return copied;
 }
 
-/* Returns whether the consumer's metadata gets JS_GRANTED_KEY. A repeated create keeps the existing key. */
-static bool is_granted(const struct js_call *call, const struct consumer_body *b,
-                       const struct catalog_consumer *existing)
+/* Returns whether the consumer's metadata needs JS_GRANTED_KEY, because the request is from a user with
+ * grants. A request to create an existing consumer neither adds nor removes the key. */
+static bool needs_grants_flag_in_metadata(const struct js_call *call, const struct consumer_body *b,
+                                          const struct catalog_consumer *existing)
 {
     slice value;
     return existing != NULL && b->action == ACTION_CREATE
@@ -230,10 +232,10 @@ static enum catalog_verdict put_consumer_in_catalog(struct js_call *call, struct
     bool counted =
         (config.direct || config.sourcing) &&
         (*c != NULL ? catalog_consumer_counts_toward_limit(*c)
-                    : js_requester_is_client(call->r.client, catalog_limits_leaf_node_consumers(s)));
+                    : js_requester_is_client(call->r.client, catalog_must_count_leaf_consumers(s)));
     struct codec_json_pair *marked = counted ? js_metadata_mark_counted(&config.metadata) : NULL;
-    const bool granted = is_granted(call, b, *c);
-    struct codec_json_pair *with_grant = granted ? js_metadata_add_granted_key(&config.metadata) : NULL;
+    const bool granted = needs_grants_flag_in_metadata(call, b, *c);
+    struct codec_json_pair *with_grant = granted ? js_metadata_mark_made_with_grants(&config.metadata) : NULL;
     const struct codec_json_map old = *c != NULL ? (*c)->config.metadata : (struct codec_json_map){0};
     /* A repeated create must match, although the stream's settings may have changed since the first one. */
     const struct stream_config defaults = {
@@ -245,8 +247,8 @@ static enum catalog_verdict put_consumer_in_catalog(struct js_call *call, struct
         js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);
         return CATALOG_REFUSED;
     }
-    enum catalog_verdict v =
-        catalog_consumer_put(s, call->consumer, &own, b->action, b->pedantic, call->now, c, &call->failure);
+    enum catalog_verdict v = catalog_consumer_upsert(s, call->consumer, &own, b->action, b->pedantic,
+                                                     call->now, c, &call->failure);
     if (v == CATALOG_CHANGED)
         call->old_consumer = own;
     else

@@ -79,7 +79,7 @@ static int by_name(const void *a, const void *b)
     return slice_cmp(((const struct named *)a)->name, ((const struct named *)b)->name);
 }
 
-/* Returns false if so many subjects match that a pass over the sorted streams is better. */
+/* Returns false, without listing any, if so many streams match that scanning them all is faster. */
 static bool list_streams_by_subject_index(struct js_call *call, struct page *p,
                                           const struct catalog_account *a, size_t limit)
 {
@@ -155,7 +155,7 @@ static void absent_add(struct absent *a, slice name, const char *why)
 }
 
 /* Writes the JSON members "missing" and "offline" into call->tail, and frees their buffers. */
-static void absent_end(struct js_call *call, struct absent *a)
+static void write_missing_and_offline_lists(struct js_call *call, struct absent *a)
 {
     if (a->count > 0) {
         codec_json_array_end(&a->names);
@@ -216,7 +216,7 @@ void start_stream_names(struct js_call *call)
     struct absent absent;
     absent_begin(&absent);
     add_failed_streams(call, &p, &absent);
-    absent_end(call, &absent);
+    write_missing_and_offline_lists(call, &absent);
     answer_names(call, &p, "streams", true);
 }
 
@@ -277,7 +277,7 @@ static void run_info_tasks(struct js_call *call, const struct page *p, enum js_t
     }
     if (kind == JS_STREAM_INFO)
         add_failed_streams(call, p, &absent);
-    absent_end(call, &absent);
+    write_missing_and_offline_lists(call, &absent);
     call->task_count = n;
     call_run(call);
 }

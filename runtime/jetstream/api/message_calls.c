@@ -60,7 +60,7 @@ static void put_message(struct codec_json_writer *w, slice hdr, slice message)
     struct permissions *denials = hdr.len > 0 ? denials_parse_from_headers(hdr) : NULL;
     struct found_subject found = {};
     if (denials == NULL || (js_document_read(&found_table, &found, message, false, &(struct js_failure){}) &&
-                            !permissions_deny_stored_subject(denials, found.subject, SLICE_EMPTY)))
+                            !permissions_is_stored_subject_denied(denials, found.subject, SLICE_EMPTY)))
         codec_json_raw(w, message);
     else
         js_message_write(w, &(struct store_msg){.subject = found.subject}, true);

@@ -23,11 +23,13 @@
 #include <stdlib.h>
 
 #define REFUSED SLICE_LIT("-")
-/* Permissions that allow nothing. Unlike REFUSED, they also forbid the deliver subjects in a restore. */
+/* NOTHING_ALLOWED or REFUSED replaces a publisher's permissions that a restore request's header cannot carry.
+ * REFUSED forbids only the dead-letter subjects of the backup's consumers. This one also forbids their
+ * deliver subjects. */
 #define NOTHING_ALLOWED \
     SLICE_LIT("[{\"delivers\":2,\"publish\":{\"deny\":[\">\"]},\"subscribe\":{\"deny\":[\">\"]}}]")
-/* The most bytes of permissions in the header of a restore request. They are in base64, which has no escapes
- * and so needs none of CLIENT_INFO_ROOM. */
+/* The maximum size in bytes of the requester's permissions, as JSON, in a restore request's header. They are
+ * sent in base64, so parsing the header needs no room in CLIENT_INFO_ROOM to unescape them. */
 #define CHECKED_MAX ((size_t)45000)
 #define DENIALS_MAX 1000 /* the most bytes of deny entries in the headers of a get or a pull */
 
@@ -39,8 +41,8 @@ static bool all_mapped(struct account *a, slice subject, bool (*fn)(void *ctx, s
 
 /* ---- permissions ---- */
 
-/* How the deliver subjects of a backup's consumers are checked against the publisher's permissions. If the
- * JSON member "delivers" is missing, as in earlier releases, they are not checked. */
+/* The values of publisher.delivers, which says how the deliver subjects of a backup's consumers are checked
+ * against the publisher's permissions. Earlier releases omit that JSON member, which means no check. */
 enum { DELIVERS_ANYWHERE, DELIVERS_UNLESS_DENIED, DELIVERS_BY_LISTS };
 struct publisher {
     void *memory;
@@ -80,8 +82,8 @@ struct request {
     struct account *account;
     const struct message *m;
     const struct delivery_publisher *publisher;
-    slice call;           /* the result of api_guard_request_suffix */
-    struct codec_out hdr; /* the headers that the request gets; empty: it passes unchanged */
+    slice call;           /* the subject's part after "API"; see api_guard_strip_js_api_prefix */
+    struct codec_out hdr; /* the headers to add; if empty, the request passes unchanged */
 };
 
 static bool contains(slice text, const char *part)
@@ -89,15 +91,15 @@ static bool contains(slice text, const char *part)
     return text.len > 0 && memmem(text.ptr, text.len, part, strlen(part)) != NULL;
 }
 
-static void mark(struct request *r, const char *name, slice value)
+static void add_request_header(struct request *r, const char *name, slice value)
 {
     if (r->hdr.len == 0)
         codec_headers_begin(&r->hdr, 0, SLICE_EMPTY);
     codec_headers_field(&r->hdr, slice_str(name), value);
 }
 
-/* Publishes a clone of the request, and returns the number of its receivers. The new headers come first,
- * where they hide any of the same names. On allocation failure it publishes nothing. */
+/* Publishes a copy of the request and returns the number of receivers, or 0 on allocation failure. The added
+ * headers come first, so they override the publisher's headers of the same names. */
 static uint32_t publish_with_added_headers(struct request *r)
 {
     const struct message *m = r->m;
@@ -117,7 +119,7 @@ static uint32_t publish_with_added_headers(struct request *r)
 }
 
 /* Returns what an earlier server recorded, if the request comes over a leaf connection. */
-static slice checked_before(const struct request *r)
+static slice read_leaf_peer_screening_result(const struct request *r)
 {
     slice value;
     if (codec_headers_get_unchecked(r->m->hdr, SLICE_LIT(CLIENT_INFO_HEADER), &value))
@@ -126,7 +128,7 @@ static slice checked_before(const struct request *r)
 }
 
 /* Returns what request_guard.c has parsed from this request, or NULL. */
-static const struct targets_reading *parsed_request_of(const struct request *r)
+static const struct targets_reading *find_parsed_body(const struct request *r)
 {
     const struct targets_referral *checked = r->delivery->referral;
     return checked != NULL && r->m->data.len > 0 && checked->reading.body == r->m->data.ptr
@@ -134,32 +136,33 @@ static const struct targets_reading *parsed_request_of(const struct request *r)
                : NULL;
 }
 
-/* Records whether the publisher may use the dead-letter subject, if the request has consumer settings. */
-static void screen_settings(struct request *r, enum targets_call_kind kind)
+/* If the request has midge.* settings, adds a header that tells the API whether the publisher may use their
+ * dead-letter subject. */
+static void record_dead_letter_permission(struct request *r, enum targets_call_kind kind)
 {
     struct targets_reading own;
-    const struct targets_reading *read = parsed_request_of(r);
+    const struct targets_reading *read = find_parsed_body(r);
     if (read == NULL && (contains(r->m->data, "midge.") || contains(r->m->data, "\\u00"))) {
         js_guard_parse_request(kind, r->m->data, &own);
         read = &own;
     }
     if (read == NULL || !read->has_settings) {
         if (contains(r->m->hdr, CLIENT_INFO_CHECKED))
-            mark(r, CLIENT_INFO_CHECKED, REFUSED);
+            add_request_header(r, CLIENT_INFO_CHECKED, REFUSED);
         return;
     }
     const struct consumer_settings s = {.dead_letter = slice_make(read->dead_letter, read->dead_letter_len),
                                         .keyed = read->is_keyed};
-    const slice before = checked_before(r);
+    const slice before = read_leaf_peer_screening_result(r);
     const bool allowed = s.dead_letter.len > 0 && (before.len == 0 || slice_eq(before, s.dead_letter)) &&
                          publisher_may_use(r->publisher, r->account, &s);
-    mark(r, CLIENT_INFO_CHECKED, allowed ? s.dead_letter : REFUSED);
+    add_request_header(r, CLIENT_INFO_CHECKED, allowed ? s.dead_letter : REFUSED);
     if (!js_api_level_too_high(r->m->hdr))
-        mark(r, "Nats-Required-Api-Level", SLICE_LIT(JS_API_LEVEL_MIDGE));
+        add_request_header(r, "Nats-Required-Api-Level", SLICE_LIT(JS_API_LEVEL_MIDGE));
 }
 
-/* Returns whether the publisher may send `call` + `names` to the API of the domain, or without one to the API
- * that gets the request. */
+/* Returns whether the publisher may publish to the API subject that ends in `call` and `names`. The subject
+ * has the API prefix of `domain`, or the request's own prefix if `domain` is empty. */
 static bool may_call(const struct request *r, slice domain, const char *call, slice names)
 {
     const slice prefix = slice_first(r->m->subject, r->m->subject.len - r->call.len);
@@ -206,7 +209,7 @@ static slice read_permissions(slice checked, uint8_t *room)
                : SLICE_EMPTY;
 }
 
-static int deliver_check_level_for_restore(const struct request *r)
+static int choose_rule_for_deliver_subjects(const struct request *r)
 {
     const struct delivery_publisher *p = r->publisher;
     const slice any = SLICE_LIT("*");
@@ -219,24 +222,26 @@ static int deliver_check_level_for_restore(const struct request *r)
                : DELIVERS_BY_LISTS;
 }
 
-/* Adds the publisher's permissions to a restore request's headers. Returns false to drop a request from a
- * non-administrator on a leaf node that would cross an import, which loses those headers. */
+/* Adds the publisher's permissions to a restore request, as the header CLIENT_INFO_CHECKED. Returns false, to
+ * drop the request, if it would cross a service import while that header has a leaf node's restriction of
+ * deliver subjects (DELIVERS_BY_LISTS). The import would remove the header. */
 static bool screen_restore(struct request *r)
 {
     const struct permissions *p = r->publisher->permissions;
     uint8_t *room = must_malloc(codec_base64_size(CHECKED_MAX, CODEC_BASE64_STD));
-    const slice recorded = checked_before(r), before = read_permissions(recorded, room),
+    const slice recorded = read_leaf_peer_screening_result(r), before = read_permissions(recorded, room),
                 own = p == NULL ? SLICE_LIT("{\"publish\":{}}") : permissions_json(p);
-    const int delivers = deliver_check_level_for_restore(r);
+    const int delivers = choose_rule_for_deliver_subjects(r);
     const bool loses_record = contains(before, "{\"delivers\":2,") &&
-                              targets_go_to_other_account(account_share(r->account), r->m->subject);
+                              targets_is_imported_service(account_share(r->account), r->m->subject);
     SCOPED_OUT list = js_format("[{\"delivers\":%d,%.*s%c%.*s", delivers, LOG_SLICE(slice_from(own, 1)),
                                 before.len > 0 ? ',' : ']', LOG_SLICE(slice_from(before, 1)));
     if (list.len > CHECKED_MAX || (recorded.len > 0 && !slice_starts(before, SLICE_LIT("[")))) {
-        mark(r, CLIENT_INFO_CHECKED, delivers == DELIVERS_BY_LISTS ? NOTHING_ALLOWED : REFUSED);
+        add_request_header(r, CLIENT_INFO_CHECKED, delivers == DELIVERS_BY_LISTS ? NOTHING_ALLOWED : REFUSED);
     } else {
         codec_base64_encode(codec_out_slice(&list), CODEC_BASE64_STD, room);
-        mark(r, CLIENT_INFO_CHECKED, slice_make(room, codec_base64_size(list.len, CODEC_BASE64_STD)));
+        add_request_header(r, CLIENT_INFO_CHECKED,
+                           slice_make(room, codec_base64_size(list.len, CODEC_BASE64_STD)));
     }
     if (loses_record)
         log_limited(
@@ -253,11 +258,11 @@ bool js_needs_screen(slice subject)
 {
     if (!slice_starts(subject, SLICE_LIT("$JS.")))
         return !slice_starts(subject, SLICE_LIT("$KV."));
-    const slice call = api_guard_request_suffix(subject);
+    const slice call = api_guard_strip_js_api_prefix(subject);
     return call.len > 0 && !slice_starts(call, SLICE_LIT(".DIRECT.GET."));
 }
 
-/* The pull must be a client's and stay in its account. The server may be in the cluster or supercluster. */
+/* Returns whether a client's pull goes over a route, and crosses no import or leaf connection. */
 static bool is_pull_for_remote_server(const struct request *r)
 {
     const unsigned links = atomic_load_explicit(&r->delivery->host->link_kinds, memory_order_relaxed);
@@ -267,21 +272,21 @@ static bool is_pull_for_remote_server(const struct request *r)
     const struct sublist_result *match = delivery_match(r->delivery, r->account, r->m->subject);
     bool leaves = false;
     for (uint32_t i = 0; i < match->plain_count; i++) {
-        if (delivery_is_beyond_leaf(match->plain[i]))
+        if (delivery_is_sub_on_leaf_node(match->plain[i]))
             return false;
         leaves |= delivery_kind(match->plain[i]) == DELIVERY_ROUTE;
     }
-    return leaves && !targets_go_to_other_account(account_share(r->account), r->m->subject);
+    return leaves && !targets_is_imported_service(account_share(r->account), r->m->subject);
 }
 
-bool js_screen_deny_list_fits_header(const struct permissions *p)
+bool js_screen_denies_fit_in_headers(const struct permissions *p)
 {
     struct codec_out no_room = codec_out_on(NULL, 0);
     permissions_write_subscribe_denies(p, SLICE_EMPTY, &no_room);
     return no_room.len <= DENIALS_MAX;
 }
 
-static void add_deny_entries_header(struct request *r)
+static void add_deny_list_headers(struct request *r)
 {
     SCOPED_OUT entries = MUST_OUT;
     permissions_write_subscribe_denies(r->publisher->permissions, SLICE_EMPTY, &entries);
@@ -289,57 +294,58 @@ static void add_deny_entries_header(struct request *r)
     while (rest.len > 0) {
         const uint8_t *end = memchr(rest.ptr + 1, ' ', rest.len - 1);
         const size_t len = end != NULL ? (size_t)(end - rest.ptr) : rest.len;
-        mark(r, UNFINISHED_DENIED_HEADER, slice_make(rest.ptr + 1, len - 1));
+        add_request_header(r, UNFINISHED_DENIED_HEADER, slice_make(rest.ptr + 1, len - 1));
         rest = slice_from(rest, len);
     }
 }
 
-/* The deny entries are added if the pull requests the list of unfinished messages, or messages that the
- * entries may cover. */
-static void add_client_and_deny_headers(struct request *r)
+/* Adds the client's identity to a pull request that goes to another server. Also adds the subscribe deny list
+ * if the pull requests the list of unfinished messages, or could return a denied message. */
+static void add_client_headers_to_pull(struct request *r)
 {
     const struct delivery_publisher *p = r->publisher;
     const struct imports *imports = r->delivery->host->imports;
     char worker[UNFINISHED_WORKER_MAX];
     slice level;
     if (is_pull_for_remote_server(r) && codec_headers_value_is_valid(imports->server_name))
-        mark(r, UNFINISHED_WORKER_HEADER,
-             format_pull_client_header(worker, r->from->client->cid, imports->server_name,
-                                       imports->server_id));
+        add_request_header(r, UNFINISHED_WORKER_HEADER,
+                           format_pull_client_header(worker, r->from->client->cid, imports->server_name,
+                                                     imports->server_id));
     if (!permissions_have_subscribe_deny(p->permissions))
         return;
-    const bool has_data = permissions_deny_application_subjects(p->permissions),
+    const bool has_data = permissions_have_deny_for_user_data(p->permissions),
                may_be_stored = !slice_starts(r->m->reply, SLICE_LIT("_INBOX"));
     if ((codec_headers_get_unchecked(r->m->hdr, SLICE_LIT(UNFINISHED_LEVEL_HEADER), &level) &&
          slice_eq_str(level, UNFINISHED_LEVEL)) ||
-        (p->hides_stored && (has_data || may_be_stored) && js_screen_deny_list_fits_header(p->permissions)))
-        add_deny_entries_header(r);
-    if (p->hides_stored && has_data && may_be_stored) /* A consumer cannot check MQTT's topics. */
-        mark(r, UNFINISHED_DENIED_HEADER, SLICE_LIT("$MQTT.>"));
+        (p->hides_stored && (has_data || may_be_stored) && js_screen_denies_fit_in_headers(p->permissions)))
+        add_deny_list_headers(r);
+    if (p->hides_stored && has_data && may_be_stored) /* Consumers cannot check topics, so deny all MQTT. */
+        add_request_header(r, UNFINISHED_DENIED_HEADER, SLICE_LIT("$MQTT.>"));
 }
 
-/* Adds the deny entries to a get if a stream may store the reply, or the reply will omit the subject. */
+/* Adds the subscribe deny list to a message get whose reply this server may be unable to filter: one that a
+ * stream may store, or that lacks the stored subject because of `no_hdr`. */
 static void add_deny_headers_to_get(struct request *r)
 {
-    const struct targets_reading *read = parsed_request_of(r);
+    const struct targets_reading *read = find_parsed_body(r);
     if ((!slice_starts(r->m->reply, SLICE_LIT("_INBOX")) || (read != NULL && read->is_bare)) &&
-        permissions_deny_application_subjects(r->publisher->permissions) &&
-        js_screen_deny_list_fits_header(r->publisher->permissions))
-        add_deny_entries_header(r);
+        permissions_have_deny_for_user_data(r->publisher->permissions) &&
+        js_screen_denies_fit_in_headers(r->publisher->permissions))
+        add_deny_list_headers(r);
 }
 
 /* Returns false if the request must be dropped. */
-static bool add_permission_headers_to_request(struct request *r)
+static bool check_request_and_add_headers(struct request *r)
 {
 #define IS(name) slice_starts(r->call, SLICE_LIT(name))
     const bool pulls = r->call.len == 0 || IS(".CONSUMER.MSG.NEXT."),
                creates = IS(".CONSUMER.CREATE.") || IS(".CONSUMER.DURABLE.CREATE.");
     if ((pulls || creates) && permissions_have_grants(r->publisher->permissions))
-        mark(r, GRANTS_HEADER, SLICE_LIT("true"));
+        add_request_header(r, GRANTS_HEADER, SLICE_LIT("true"));
     if (pulls)
-        add_client_and_deny_headers(r);
+        add_client_headers_to_pull(r);
     else if (creates || IS(".STREAM.CREATE.") || IS(".STREAM.UPDATE."))
-        screen_settings(r, creates ? TARGETS_CALL_CONSUMER : TARGETS_CALL_CREATE);
+        record_dead_letter_permission(r, creates ? TARGETS_CALL_CONSUMER : TARGETS_CALL_CREATE);
     else if (r->publisher->hides_stored && (IS(".DIRECT.GET.") || IS(".STREAM.MSG.GET.")))
         add_deny_headers_to_get(r);
     else if (IS(".CONSUMER.REDRIVE.") || IS(".CONSUMER.RELEASE."))
@@ -353,13 +359,13 @@ bool js_screen(struct delivery *d, struct origin *from, struct account *a, const
     *takers = 0;
     if (from->from == FROM_CLIENT && p->permissions != NULL && slice_starts(m->subject, SLICE_LIT("$MQTT.")))
         return mqtt_hooks.queues.forbids(p->permissions, m->subject);
-    const slice call = api_guard_request_suffix(m->subject);
-    /* A request in the system account was checked already, before its import. */
+    const slice call = api_guard_strip_js_api_prefix(m->subject);
+    /* A request that was imported into the system account was already checked in its own account. */
     if (a->system ||
         (call.len == 0 && !(targets_ack_is_pull(m->data) && slice_starts(m->subject, SLICE_LIT("$JS.ACK.")))))
         return false;
     struct request r = {d, from, a, m, p, call, {.grow = array_grow_out}};
-    const bool passes = add_permission_headers_to_request(&r), is_marked = r.hdr.len > 0;
+    const bool passes = check_request_and_add_headers(&r), is_marked = r.hdr.len > 0;
     if (passes && is_marked)
         *takers = publish_with_added_headers(&r);
     free(r.hdr.ptr);
@@ -390,9 +396,9 @@ bool js_screen_allows_create(slice requester, slice account, const struct consum
     return (slice_eq(value, to) && !slice_eq(value, REFUSED)) || refuse(f, to, value);
 }
 
-/* Checks a backup's consumer against one publisher's permissions, as request_guard.c checks a creation. */
-static bool allows_restored_consumer(struct delivery *d, struct account *a, slice publisher,
-                                     const struct consumer_config *c, struct js_failure *f)
+/* Checks a backup's consumer against one publisher's permissions, as request_guard.c does for a new one. */
+static bool may_publisher_restore_consumer(struct delivery *d, struct account *a, slice publisher,
+                                           const struct consumer_config *c, struct js_failure *f)
 {
     const struct consumer_settings s = consumer_settings_of(c);
     struct publisher read = {};
@@ -413,8 +419,8 @@ static bool allows_restored_consumer(struct delivery *d, struct account *a, slic
         (s.dead_letter.len == 0 || publisher_may_use(&by_lists, a, &s) ||
          refuse(f, s.dead_letter, publisher)) &&
         (read.delivers == DELIVERS_ANYWHERE ||
-         targets_may_deliver(&check, "a consumer of the backup delivers to", c->deliver_subject,
-                             c->deliver_group, read.delivers == DELIVERS_UNLESS_DENIED) ||
+         targets_user_may_deliver_to(&check, "a consumer of the backup delivers to", c->deliver_subject,
+                                     c->deliver_group, read.delivers == DELIVERS_UNLESS_DENIED) ||
          js_fail_text(f, JS_ERR_CONSUMER_INVALID_POLICY, "%s", check.refusal));
     permissions_unref(p);
     js_document_free(&publisher_table, &read);
@@ -439,8 +445,9 @@ bool js_screen_allows_restore(slice requester, struct delivery *d, struct accoun
     enum codec_json_event e = codec_json_next(&json, &token);
     for (slice publisher; allowed && (e = codec_json_next(&json, &token)) == CODEC_JSON_OBJECT &&
                           codec_json_skip(&json, e, &token, &publisher);)
-        allowed = allows_restored_consumer(d, a, publisher, c, f);
-    /* If the request lists no permissions, only deliveries are allowed. An invalid list allows nothing. */
+        allowed = may_publisher_restore_consumer(d, a, publisher, c, f);
+    /* If the request carries no permissions of its publisher (`list` is empty), a deliver subject is allowed
+     * but a dead-letter subject is not. If `list` is invalid, neither is allowed. */
     if (allowed && e != CODEC_JSON_ARRAY_END && (to.len > 0 || list.len > 0))
         allowed = refuse(f, to, value);
     free(room);

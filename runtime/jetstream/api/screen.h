@@ -3,9 +3,9 @@
  * A client that creates a consumer with midge.dead_letter must be allowed to publish to that subject. Only
  * the server that has the client, or a leaf connection on the way, knows those permissions. So every midge
  * server screens what enters it, with or without JetStream, and records the result in the header
- * CLIENT_INFO_CHECKED. The result reaches the API in the description of the requester, which no publisher can
+ * CLIENT_INFO_CHECKED. The result reaches the API in the requester's client info, which no publisher can
  * write. A request that was not screened (it entered at a Go server, crossed an import, or was published by a
- * stream) has none there.
+ * stream) has no result.
  *
  *     a request to create a consumer   the dead-letter subject, if the publisher may use it
  *     a request to restore a stream    a JSON array of the permissions of the publisher and leaf connections
@@ -13,17 +13,17 @@
  *
  * The screen takes the settings of a request from the guard (request_guard.h), which parses it.
  *
- * A request to create or update a stream that holds the settings for its consumers is screened like one for a
- * consumer. A redrive or a release is dropped unless its publisher may also pull from the consumer, and get
- * and delete the messages of a stream that it names.
+ * A stream's create or update request that has midge.* consumer settings is screened like a consumer's. A
+ * redrive or a release is dropped unless its publisher may also pull from the consumer, and get and delete
+ * the messages of a stream that it names.
  *
  * The pulls and new consumers of a user with grants get GRANTS_HEADER (account/grants.h). A pull also gets
- * the headers of jetstream/consumer/unfinished.h. A get carries the deny entries in the same way, if a stream
- * could store its reply or it asks for `no_hdr` (jetstream/consumer/denials.h).
+ * the headers of jetstream/consumer/unfinished.h. A message get receives the deny list as headers if a stream
+ * could store its reply or it sets `no_hdr` (jetstream/consumer/denials.h).
  *
- * MQTT's streams and queues listen below "$MQTT.". A client's message there is dropped if its deny list has
- * the topic, or the API call with the same effect. Where the subject does not tell the topic, any deny list
- * drops it. fabric/leaf/leaf_rules.c has the rules for leaf nodes.
+ * MQTT's streams and queues listen below "$MQTT.". A client's message there is dropped if the client is
+ * denied the topic, or the equivalent API call. If the subject does not name the topic, any deny list drops
+ * the message. fabric/leaf/leaf_rules.c has the rules for leaf nodes.
  *
  * A request with any midge.* key also gets the API level "midge". A Go server, or an earlier midge, refuses
  * that instead of creating a consumer whose settings it would ignore. Any loop. */
@@ -48,12 +48,12 @@ bool js_screen(struct delivery *, struct origin *, struct account *, const struc
                const struct delivery_publisher *, uint32_t *takers);
 /* Returns false for acks, direct gets and puts, which js_screen passes unseen. The subject begins with $. */
 bool js_needs_screen(slice subject);
-/* Returns whether the subscribe deny list, which must exist, is short enough to accompany a get or pull. */
-bool js_screen_deny_list_fits_header(const struct permissions *);
+/* Returns whether the subscribe deny list, which must exist, fits in the headers of a message get or pull. */
+bool js_screen_denies_fit_in_headers(const struct permissions *);
 
-/* Both return whether the requester, given by its description, may have the consumer's dead letters published
- * in the account. They are true for a consumer without midge.dead_letter. A restore also needs the
- * permission for the deliver subject, if the request has a record of the permissions. */
+/* Both functions return whether the requester, given as its client info, may publish to the consumer's
+ * dead-letter subject, if it has one. A restore also needs permission for the deliver subject, if the
+ * requester's permissions were recorded. */
 bool js_screen_allows_create(slice requester, slice account, const struct consumer_config *,
                              struct js_failure *);
 bool js_screen_allows_restore(slice requester, struct delivery *, struct account *,

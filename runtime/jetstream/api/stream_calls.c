@@ -68,7 +68,7 @@ static bool keep_omitted_midge_settings(struct js_call *call, struct stream_conf
                             "stream metadata " PROBLEM_SILENCE_KEY " " JS_SILENCE_RULE);
     const struct codec_json_map none = {0};
     struct codec_json_pair *merged =
-        js_metadata_keep_settings(&view.metadata, s != NULL ? &s->config.metadata : &none, &none);
+        js_metadata_keep_omitted_settings(&view.metadata, s != NULL ? &s->config.metadata : &none, &none);
     bool ok = true;
     if (js_metadata_settings_digest(&view.metadata) != js_metadata_settings_digest(&next->metadata) &&
         (ok = stream_config_copy(&copy, &view))) {
@@ -332,7 +332,7 @@ void start_stream_purge(struct js_call *call)
 void finish_stream_purge(struct js_call *call, const struct js_task_result *answer)
 {
     call->uncounted = true;
-    /* A purge that has failed in the store may have removed some messages, so its reply states no number. */
+    /* A purge that failed in the store may have removed some messages, so the reply has no count. */
     bool is_unknown = answer->failure != NULL &&
                       (answer->count > 0 || answer->failure->error == JS_ERR_STREAM_STORE_FAILED);
     if (!is_unknown && call_failed(call, answer))

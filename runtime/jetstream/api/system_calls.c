@@ -96,7 +96,7 @@ static bool admit_for_account(struct js_call *call, const char *before, slice *a
 
 static struct js_task *task_for(struct js_call *call, enum js_task_kind kind, slice account)
 {
-    if (catalog_account(call->api->options.meta, account) == NULL) {
+    if (catalog_find_account(call->api->options.meta, account) == NULL) {
         call_fail(call, JS_ERR_NO_ACCOUNT);
         return NULL;
     }

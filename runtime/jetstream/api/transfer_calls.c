@@ -241,7 +241,7 @@ void js_api_restore_dropped(struct js_api *api, const struct js_transfer *t)
 
 void js_api_restore_ended(struct js_api *api, const struct js_transfer *t, bool silent, int64_t now)
 {
-    const struct catalog_account *a = catalog_account(api->options.meta, t->account);
+    const struct catalog_account *a = catalog_find_account(api->options.meta, t->account);
     struct catalog_stream *s = a == NULL ? NULL : catalog_stream(a, t->stream);
     if (s == NULL || !s->hidden) { /* The account was purged, or has lost JetStream. */
         js_api_restore_dropped(api, t);

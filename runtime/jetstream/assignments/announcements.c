@@ -21,7 +21,7 @@ void announcements_note(struct announcements *all, slice body, int64_t now)
     if (body.len <= ID_LEN || body.len > 2 * ANNOUNCEMENT_MAX)
         return;
     for (size_t i = 0; i < ANNOUNCEMENTS_MAX;
-         i++) { /* The announcement replaces the same server's previous one, or the oldest expired one. */
+         i++) { /* Reuse this sender's slot, or else the slot that expired first. */
         struct announcement *a = &all->latest[i];
         if (slice_starts(buf_view(&a->body), slice_first(body, ID_LEN))) {
             place = a;

@@ -24,7 +24,8 @@ struct announcements {
 void announcements_note(struct announcements *, slice body, int64_t now);
 /* Returns whether a server has announced that it brings this stream. */
 bool announcements_have_stream(const struct announcements *, slice account, slice stream, int64_t now);
-/* `is_silent` gets the ID of a server that has announced the stream. */
+/* Calls `is_silent` with the ID of each server that has announced this stream for adoption by the cluster.
+ * Returns true if a call does, which means that the server does not respond. */
 bool announcements_is_stream_on_silent_server(const struct announcements *, slice account, slice stream,
                                               bool (*is_silent)(void *ctx, slice id), void *ctx);
 /* Returns whether the server of that name has an unexpired announcement. */

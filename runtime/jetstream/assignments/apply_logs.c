@@ -108,8 +108,8 @@ static enum store_rc apply_to_stream(const struct pass *p, const struct asset_st
     return rc;
 }
 
-/* Only a running server can apply a tiered stream's log. Returns false with a message if entries are left. */
-static bool check_tiered_logs_are_applied(struct store_change *c, struct meta_engine *table)
+/* Fails, with a message in c->err, if a tiered stream has unapplied entries, which need a running server. */
+static bool check_tiered_streams_are_applied(struct store_change *c, struct meta_engine *table)
 {
     for (struct meta_walk w = {.table = table}; meta_walk_next(&w);) {
         const struct asset_stream *s = w.stream;
@@ -141,7 +141,7 @@ bool apply_logs(struct store_change *c, void (*warn)(void *ctx, const char *line
     enum store_rc rc = root_replay_groups(c->root, c->found.owner.system_account);
     if (rc == STORE_OK)
         rc = read_table(&p, table);
-    const bool may_apply = rc == STORE_OK && check_tiered_logs_are_applied(c, table);
+    const bool may_apply = rc == STORE_OK && check_tiered_streams_are_applied(c, table);
     for (struct meta_walk w = {.table = table}; may_apply && rc == STORE_OK && meta_walk_next(&w);)
         rc = apply_to_stream(&p, w.stream);
     meta_engine_free(table);

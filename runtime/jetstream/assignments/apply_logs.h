@@ -7,8 +7,8 @@
 
 #include "jetstream/directory/changes.h"
 
-/* Fails for an error of the disk, an allocation failure, or unapplied entries of a tiered stream. A log that
- * is damaged must not prevent a recovery, so `warn` gets a line about it. */
+/* Applies each Raft log to its replica. Fails on a disk error, on allocation failure, or if a tiered stream
+ * has unapplied entries. A damaged log is only reported to `warn`, so that it does not prevent a recovery. */
 bool apply_logs(struct store_change *, void (*warn)(void *ctx, const char *line), void *ctx);
 
 #endif

@@ -143,7 +143,7 @@ static void hide_secrets(struct client_info *c)
     c->jwt = c->issuer_key = SLICE_EMPTY;
 }
 
-/* Reads a configuration's known fields into a zeroed document. `strict` gets the failure for any other. */
+/* Parses a configuration into the zeroed `config`. An unknown field is skipped and reported in `strict`. */
 static bool read_config(const struct codec_json_table *table, void *config, slice json,
                         struct js_failure *strict, struct js_failure *why)
 {
@@ -228,7 +228,7 @@ bool stream_assignment_config(const struct stream_assignment *a, struct stream_c
     const struct group_desired *d = &a->group.desired;
     if (!stream_config_copy(to, &a->config))
         return false;
-    /* hold_interest in meta_lead.c marks that for other servers. This one has stream_set_migrating. */
+    /* suspend_interest_retention is meant for Go servers. midge uses stream_set_migrating instead. */
     bool stays_interest = to->retention == RETENTION_INTEREST && d->origin.retention == RETENTION_INTEREST;
     if (a->group.has_desired && d->has_origin && d->origin.has_retention && !stays_interest)
         to->retention = RETENTION_LIMITS;
@@ -381,8 +381,8 @@ void meta_snapshot_stream(struct meta_snapshot *s, const struct stream_assignmen
     codec_json_raw(&s->w, a->stream);
     put_group(&s->w, &a->group, a->has_group);
     codec_json_put_string(&s->w, "sync", a->sync);
-    /* The server that receives the backup may know the stream only from this snapshot, and must wait for the
-     * backup. */
+    /* The server that will receive the stream's backup may learn of the stream only from this meta snapshot.
+     * The flag makes it wait for the backup. */
     if (a->restore_state.len > 0 || a->had_restore_state) {
         codec_json_key(&s->w, SLICE_LIT("midge_restore"));
         codec_json_raw(&s->w, SLICE_LIT("true"));
@@ -543,7 +543,8 @@ bool meta_snapshot_read(slice block, const struct meta_snapshot_reader *to, stru
     return ok;
 }
 
-/* A mirror or source finds its own position, and a memory consumer may lose its state, so neither waits. */
+/* Only a durable file consumer with fewer replicas than its limits stream waits for a client's reset when all
+ * its replicas are lost. A mirror's or source's consumer does not, as its reader knows the position. */
 slice consumer_assignment_state_after_loss(const struct consumer_assignment *a,
                                            const struct stream_config *stream)
 {

@@ -182,8 +182,8 @@ struct meta_snapshot_reader {
  * callbacks keep what they have received. */
 bool meta_snapshot_read(slice block, const struct meta_snapshot_reader *, struct js_failure *why);
 
-/* Returns the initial state for a consumer that has lost all its replicas, which makes it wait for a reset.
- * It is empty if the consumer may just start again, as it may if its messages are lost too. */
+/* Returns the initial state that makes a consumer wait for a reset after it has lost all its replicas.
+ * Returns an empty slice if the consumer may simply start over, such as when its messages are lost too. */
 slice consumer_assignment_state_after_loss(const struct consumer_assignment *, const struct stream_config *);
 
 #endif

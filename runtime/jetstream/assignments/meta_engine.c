@@ -8,8 +8,8 @@
 
 /* ---- nodes ---- */
 
-/* Allocates a zeroed block of `size` bytes followed by a copy of the name, and points `*copy` at that. */
-static void *named_new(size_t size, slice name, slice *copy)
+/* Allocates `size` zeroed bytes followed by a copy of the name, which it returns in `*copy`. */
+static void *alloc_with_name(size_t size, slice name, slice *copy)
 {
     uint8_t *p = must_calloc(1, size + name.len);
     *copy = slice_make(memcpy(p + size, slice_ptr(name), name.len), name.len);
@@ -58,7 +58,7 @@ struct account_node *meta_node_account(struct names *accounts, slice name)
     slice copy;
     if (a != NULL)
         return a;
-    a = named_new(sizeof(*a), name, &copy);
+    a = alloc_with_name(sizeof(*a), name, &copy);
     a->name = copy;
     names_put(accounts, a->name, a);
     return a;
@@ -70,7 +70,7 @@ struct stream_node *meta_node_stream(struct account_node *a, slice name)
     slice copy;
     if (s != NULL)
         return s;
-    s = named_new(sizeof(*s), name, &copy);
+    s = alloc_with_name(sizeof(*s), name, &copy);
     s->shown.name = copy;
     s->shown.account = a->name;
     names_put(&a->streams, s->shown.name, s);
@@ -83,7 +83,7 @@ struct consumer_node *meta_node_consumer(struct stream_node *s, slice name)
     slice copy;
     if (c != NULL)
         return c;
-    c = named_new(sizeof(*c), name, &copy);
+    c = alloc_with_name(sizeof(*c), name, &copy);
     c->shown.name = copy;
     names_put(&s->shown.consumers, c->shown.name, c);
     return c;
@@ -109,7 +109,8 @@ void meta_node_drop_stream(struct names *accounts, struct stream_node *s)
     free(a);
 }
 
-/* Keeps the first reason why a stream or consumer is stopped, and clears it when `there` is false. */
+/* Sets `*stopped` to a copy of `unsupported` unless it is set already. Clears it if `there` is false, which
+ * means that the stream or consumer has no assignment. */
 static void update_stop_reason(char **stopped, bool there, const char *unsupported)
 {
     if (!there) {
@@ -283,8 +284,8 @@ static void remove_stream(struct meta_engine *e, struct stream_assignment *a)
 }
 
 /* Finds or creates a consumer's node. Returns NULL if its stream does not exist. */
-static struct consumer_node *need_consumer(const struct meta_engine *e, const struct consumer_assignment *a,
-                                           struct stream_node **s)
+static struct consumer_node *ensure_consumer_node(const struct meta_engine *e,
+                                                  const struct consumer_assignment *a, struct stream_node **s)
 {
     *s = find_stream(e, client_info_owner(&a->client), a->stream_name);
     return *s == NULL || (*s)->shown.now == NULL ? NULL : meta_node_consumer(*s, a->name);
@@ -293,7 +294,7 @@ static struct consumer_node *need_consumer(const struct meta_engine *e, const st
 static void assign_consumer(struct meta_engine *e, struct consumer_assignment *a)
 {
     struct stream_node *s;
-    struct consumer_node *c = need_consumer(e, a, &s);
+    struct consumer_node *c = ensure_consumer_node(e, a, &s);
     if (c == NULL) {
         consumer_assignment_free(a);
         return;
@@ -309,7 +310,7 @@ static void assign_consumer(struct meta_engine *e, struct consumer_assignment *a
 static void remove_consumer(struct meta_engine *e, struct consumer_assignment *a)
 {
     struct stream_node *s;
-    struct consumer_node *c = need_consumer(e, a, &s);
+    struct consumer_node *c = ensure_consumer_node(e, a, &s);
     /* Ignore the removal if the name now belongs to a newer consumer. */
     if (c == NULL || (c->shown.now != NULL && consumer_is_another(c->shown.now, a))) {
         consumer_assignment_free(a);

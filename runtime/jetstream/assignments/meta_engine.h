@@ -60,8 +60,8 @@ struct meta_sink {
 
 /* Creates an engine with an empty table. `self` is this server's eight-character id, and is copied. */
 struct meta_engine *meta_engine_new(slice self, const struct meta_sink *);
-/* Creates an engine with a copy of the table and its own sink. The meta leader applies its proposals to such
- * a copy. Both engines share the assignments, so they must use the same thread. */
+/* Creates an engine with a copy of the table and its own sink. The meta leader applies its proposals to the
+ * copy. Both engines share the assignment objects, so they must run on the same thread. */
 struct meta_engine *meta_engine_fork(const struct meta_engine *, const struct meta_sink *);
 /* Frees the engine, which may be NULL, without reporting anything. */
 void meta_engine_free(struct meta_engine *);

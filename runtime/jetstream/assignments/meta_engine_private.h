@@ -86,7 +86,7 @@ void meta_nodes_free(struct names *accounts);
 void meta_node_drop_consumer(struct stream_node *, struct consumer_node *);
 void meta_node_drop_stream(struct names *accounts, struct stream_node *);
 
-/* Replace the node's current assignment, and take ownership of the new one, which may be NULL. */
+/* Both replace the node's assignment and take ownership of the new one, which may be NULL. */
 void meta_node_put_stream(struct stream_node *, struct stream_assignment *);
 void meta_node_put_consumer(struct consumer_node *, struct consumer_assignment *);
 
@@ -95,7 +95,7 @@ void meta_node_put_consumer(struct consumer_node *, struct consumer_assignment *
 bool meta_engine_fail(struct meta_engine *, struct js_failure *why);
 bool meta_engine_no_memory(struct meta_engine *, struct js_failure *why);
 
-/* Report the changes of one stream or consumer to the sink. The node may be freed. */
+/* Both report the changes of one stream or consumer to the sink, and may free its node. */
 void meta_report_stream(struct meta_engine *, struct stream_node *);
 void meta_report_consumer(struct meta_engine *, struct stream_node *, struct consumer_node *);
 

@@ -48,7 +48,7 @@ static void consumer_failed(struct meta_lead *l, const struct asset_stream *s, c
     if (a == NULL || is_for_another(r, a->created))
         return;
     char *to = must_copy_as_string(a->reply.ptr,
-                                   a->reply.len); /* A copy, because the delete frees the assignment. */
+                                   a->reply.len); /* Copied, because deleting the assignment frees `reply`. */
     const struct meta_request ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now, SLICE_EMPTY, false};
     const bool revokes = !r->is_update && is_young(a->created, now);
     if ((!revokes || meta_lead_delete_consumer(l, &ask, r->stream, r->consumer, &why)) && to[0] != '\0')
@@ -65,7 +65,7 @@ static void stream_failed(struct meta_lead *l, const struct asset_stream *s, con
         (r->restore_response.len > 0 && a->restore_state.len == 0 && !r->has_created))
         return;
     char *to = must_copy_as_string(a->reply.ptr,
-                                   a->reply.len); /* A copy, because the delete frees the assignment. */
+                                   a->reply.len); /* Copied, because deleting the assignment frees `reply`. */
     const struct meta_request ask = {&a->client, SLICE_EMPTY, SLICE_EMPTY, now, SLICE_EMPTY, false};
     /* An adopted stream has data and no request, and must outlive a failure to open it. */
     const bool revokes =

@@ -114,8 +114,8 @@ static struct peer_set not_in(const struct peer_set *ids, const struct asset_gro
     return out;
 }
 
-/* Gives a consumer whose group has no replica left the initial state that makes it wait for a reset. Returns
- * the kind of entry that the assignment needs. */
+/* If the consumer has no replica left, sets the initial state that makes it wait for a reset. Returns the
+ * type of the meta group entry in which to propose the assignment. */
 static enum meta_op mark_consumer_state_lost(struct consumer_assignment *a,
                                              const struct stream_assignment *stream,
                                              const struct group_builder *d)

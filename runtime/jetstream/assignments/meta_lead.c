@@ -67,9 +67,9 @@ static bool propose(struct meta_lead *l, struct codec_out *entry, size_t json, s
     return ok;
 }
 
-/* Keeps limits retention in force during a reconfiguration, by setting the retention in `origin`. A Go server
- * would otherwise drop an interest stream's messages while their consumers are being moved. */
-static void hold_interest(struct stream_assignment *a)
+/* Makes an interest stream use limits retention during a reconfiguration, by noting its real retention in
+ * `desired.origin`. A Go server would otherwise drop its messages while its consumers are being moved. */
+static void suspend_interest_retention(struct stream_assignment *a)
 {
     struct group_desired *d = &a->group.desired;
     if (a->config.retention != RETENTION_INTEREST || !a->group.has_desired ||
@@ -90,7 +90,7 @@ bool lead_propose_stream(struct meta_lead *l, enum meta_op op, const struct stre
 {
     struct codec_out entry = js_out();
     struct stream_assignment held = *a;
-    hold_interest(&held);
+    suspend_interest_retention(&held);
     stream_assignment_write(&entry, op, &held);
     return propose(l, &entry, 0, f);
 }
@@ -123,11 +123,11 @@ struct stream_assignment lead_assignment_for(const struct meta_request *req)
 
 /* ---- where a stream goes ---- */
 
-/* Fills `out` with the clusters that a stream may go to if its placement names none, the client's first. Only
- * a Go server names alternates. Without alternates, any cluster is allowed if the placement has tags or the
- * client's cluster has no JetStream. */
-static void clusters_for(const struct placement_state *placement_view, const struct client_info *client,
-                         bool has_tags, struct peer_set *out)
+/* Lists in `out` the clusters for a stream whose placement names none: the client's cluster, then its
+ * alternates, which only a Go server sends. Without alternates, all other clusters follow if the placement
+ * has tags or the client's cluster has no JetStream. */
+static void list_candidate_clusters(const struct placement_state *placement_view,
+                                    const struct client_info *client, bool has_tags, struct peer_set *out)
 {
     struct peer_set all = {0};
     for (size_t i = 0; i < placement_view->count; i++) {
@@ -172,7 +172,8 @@ bool lead_place_stream(struct meta_lead *l, const struct meta_request *req, cons
     if (fixed)
         peer_set_add(&clusters, c->placement.cluster);
     else
-        clusters_for(placement_view, client, c->has_placement && c->placement.tags.count > 0, &clusters);
+        list_candidate_clusters(placement_view, client, c->has_placement && c->placement.tags.count > 0,
+                                &clusters);
     for (size_t i = 0; i < clusters.count && !(why.is_provisional && req->may_wait); i++) {
         request.cluster = clusters.ids[i];
         if (!placement_choose(placement_view, &request, &d->peers, &why))
@@ -352,8 +353,8 @@ static struct consumer_assignment consumer_assignment_for(const struct meta_requ
 }
 
 /* Returns whether all members support midge.backoff, which a Go server would ignore. A member that has not
- * reported since this server's start is assumed to, so that an outage does not prevent new consumers. */
-static bool all_support_backoff(const struct placement_state *s)
+ * reported since this server started counts as supporting it, so an outage does not block new consumers. */
+static bool do_all_members_support_backoff(const struct placement_state *s)
 {
     for (size_t i = 0; i < s->count; i++) {
         const struct js_peer *p = s->members[i].peer;
@@ -378,7 +379,7 @@ bool meta_lead_put_consumer(struct meta_lead *l, const struct meta_request *req,
         lead_count_loads(l);
     if (consumer_settings_of(c).backoff.len > 0 &&
         (old == NULL || consumer_settings_of(&old->config).backoff.len == 0) &&
-        !all_support_backoff(&l->placement_view))
+        !do_all_members_support_backoff(&l->placement_view))
         return js_fail_text(f, JS_ERR_CONSUMER_INVALID_POLICY, "%s",
                             "consumer metadata \"midge.backoff\" is unknown to a server of the cluster");
     a.config = *c;

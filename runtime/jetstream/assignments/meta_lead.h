@@ -40,7 +40,7 @@ struct meta_lead_options {
     struct meta_sink follow; /* receives the changes of the private table; may be zeroed */
 };
 
-/* Creates the engine with a copy of the table. */
+/* Creates the engine with a private copy of the options' table of assignments. */
 struct meta_lead *meta_lead_new(const struct meta_lead_options *);
 /* Frees the engine, which may be NULL. */
 void meta_lead_free(struct meta_lead *);
@@ -54,8 +54,8 @@ struct meta_request {
     slice subject, reply;
     int64_t now; /* ns of the Unix epoch */
     slice home;  /* a cluster to try before the client's, or empty */
-    /* If placement fails on possibly outdated reports, the request waits instead of trying another cluster.
-     */
+    /* The caller can retry when new storage reports arrive. If a cluster looks full and its reports may be
+     * outdated, the placement then fails instead of trying another cluster. */
     bool may_wait;
 };
 
@@ -101,11 +101,11 @@ bool meta_lead_move_stream(struct meta_lead *, const struct meta_request *, slic
  * With `wait`, the server stays until the others have the data. */
 bool meta_lead_replace_peer(struct meta_lead *, const struct meta_request *, slice stream, slice consumer,
                             slice peer, bool wait, struct js_failure *);
-/* Reassigns a server's streams and consumers, as far as other servers have room. Without `wait` the server
- * has left the meta group; with `wait` it is being drained. A file stream that has no other copy stays
- * assigned to that server. */
+/* Moves a server's streams and consumers to other servers that have room. `wait` is true if the server is
+ * being drained. It is false if the server has left the meta group, and a file stream with no other replica
+ * then stays assigned to that server. */
 bool meta_lead_leave_server(struct meta_lead *, slice peer, bool wait, int64_t now, struct js_failure *);
-/* Works like meta_lead_leave_server without `wait`, but streams without another copy begin again, empty. */
+/* Like meta_lead_leave_server without `wait`, but a stream with no other replica is recreated empty. */
 bool meta_lead_abandon_server_data(struct meta_lead *, slice peer, int64_t now, struct js_failure *);
 /* Returns whether the stream's only copies are on servers that have left the meta group. */
 bool meta_lead_stream_awaits_removed_server(struct meta_lead *, const struct stream_assignment *);

@@ -41,7 +41,7 @@ static bool find_place(struct meta_lead *l, struct placement_request *request, s
 }
 
 /* Adds placement tags to a temporary configuration, which is not stored. The caller frees `*list`. */
-static void with_tags(struct stream_config *c, const struct codec_json_strings *more, slice **list)
+static void add_placement_tags(struct stream_config *c, const struct codec_json_strings *more, slice **list)
 {
     const struct codec_json_strings had =
         c->has_placement ? c->placement.tags : (struct codec_json_strings){0};
@@ -66,7 +66,7 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, slice
     struct peer_set stay = {0};
     struct placement_refusal why = {0};
     slice *list;
-    with_tags(&config, tags, &list);
+    add_placement_tags(&config, tags, &list);
     peer_set_add_all(&stay, a->group.has_desired ? &a->group.desired.peers : &a->group.peers);
     peer_set_remove(&stay, leaving);
     struct placement_request request = {

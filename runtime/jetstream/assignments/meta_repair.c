@@ -10,7 +10,7 @@ struct leaving {
     struct peer_set ids;
     bool wait;                   /* The servers stay until the others have the data. */
     bool may_return;             /* The servers remain members of the cluster. */
-    bool gives_up;               /* An operator has given up the only copies on these servers. */
+    bool gives_up;               /* An operator accepts losing data that only these servers have. */
     size_t replicas;             /* The group grows to this size if enough servers are available. */
     const struct peer_set *only; /* The only servers that may be added, or NULL for any. */
     int64_t now;
@@ -139,10 +139,10 @@ static bool is_only_on_removed_servers(const struct meta_lead *l, const struct s
            !c.stays;
 }
 
-/* Builds the group without the leaving servers. Returns false if nothing would change, or if no server or no
- * copy would be left. */
-static bool reassign(struct meta_lead *l, const struct stream_assignment *a, const struct leaving *w,
-                     struct group_builder *d)
+/* Builds the stream's group without the leaving servers. Returns false if nothing would change, if no server
+ * would be left, or if only removed servers have the stream's data. */
+static bool build_replacement_group(struct meta_lead *l, const struct stream_assignment *a,
+                                    const struct leaving *w, struct group_builder *d)
 {
     const struct asset_group *g = &a->group;
     struct peer_set base = target_or_current_peers(g), stay = base, excluded = {0}, next;
@@ -224,7 +224,7 @@ static bool replace_in_stream(struct meta_lead *l, const struct asset_stream *s,
     struct group_builder d;
     peer_set_add(&w.ids, peer);
     w.wait = wait || has_last_state(l, s, &w.ids) || can_hand_over_ephemeral(l, s, peer);
-    if (!reassign(l, a, &w, &d) || lacks_peers(&a->config, &d))
+    if (!build_replacement_group(l, a, &w, &d) || lacks_peers(&a->config, &d))
         return js_fail(f, JS_ERR_PEER_REMAP);
     return w.wait ? propose(l, a, &d, f) : propose_with_consumers(l, a, &d, f);
 }
@@ -289,7 +289,7 @@ static bool leave(struct meta_lead *l, const struct asset_stream *s, const struc
                   struct js_failure *f)
 {
     struct group_builder d;
-    if (!group_touches(&s->now->group, w->ids.ids[0]) || !reassign(l, s->now, w, &d))
+    if (!group_touches(&s->now->group, w->ids.ids[0]) || !build_replacement_group(l, s->now, w, &d))
         return true;
     count_arrival(l, s, &d);
     if (!w->wait)
@@ -360,7 +360,8 @@ static bool list_unreplaced(struct meta_lead *l, const struct asset_stream *s, c
     struct group_builder d;
     if (!peer_set_has(&target, w->ids.ids[0]))
         return true;
-    if (!reassign(l, s->now, w, &d) || (d.desired.count < target.count && lacks_peers(&s->now->config, &d)))
+    if (!build_replacement_group(l, s->now, w, &d) ||
+        (d.desired.count < target.count && lacks_peers(&s->now->config, &d)))
         return list_asset(f, s->now, SLICE_EMPTY);
     count_arrival(l, s, &d);
     return true;
@@ -405,7 +406,8 @@ bool meta_lead_recreate_stream_empty(struct meta_lead *l, const struct stream_as
     const struct leaving w = {
         .ids = peers_outside_meta_group(lead_refresh(l, true), &a->group), .gives_up = true, .now = now};
     struct group_builder d;
-    return reassign(l, a, &w, &d) ? propose_with_consumers(l, a, &d, f) : js_fail(f, JS_ERR_PEER_REMAP);
+    return build_replacement_group(l, a, &w, &d) ? propose_with_consumers(l, a, &d, f)
+                                                 : js_fail(f, JS_ERR_PEER_REMAP);
 }
 
 static bool repair(struct meta_lead *l, const struct asset_stream *s, const struct leaving *how,
@@ -419,7 +421,7 @@ static bool repair(struct meta_lead *l, const struct asset_stream *s, const stru
     w.ids = peers_outside_meta_group(&l->placement_view, &s->now->group);
     w.replicas = s->now->config.num_replicas < 1 ? 1 : (size_t)s->now->config.num_replicas;
     bool wrong = w.ids.count > 0 || target.count < w.replicas;
-    if (wrong && reassign(l, s->now, &w, &d) && !propose(l, s->now, &d, f))
+    if (wrong && build_replacement_group(l, s->now, &w, &d) && !propose(l, s->now, &d, f))
         return false;
     return lead_move_consumers(l, s->now, true, &settled, f);
 }

@@ -137,7 +137,7 @@ static void report_consumers(struct meta_engine *e, struct stream_node *s)
 /* ---- unsupported assets ---- */
 
 /* Stops the stream if the consumer cannot run on this server. */
-static void check_supported(struct stream_node *s, const struct consumer_node *c)
+static void stop_stream_if_unsupported(struct stream_node *s, const struct consumer_node *c)
 {
     char text[JS_NAME_MAX + 64];
     if (c->shown.stopped == NULL || s->shown.now == NULL || s->shown.stopped != NULL)
@@ -177,7 +177,7 @@ void meta_report_stream(struct meta_engine *e, struct stream_node *s)
 void meta_report_consumer(struct meta_engine *e, struct stream_node *s, struct consumer_node *c)
 {
     bool ran = s->shown.stopped == NULL;
-    check_supported(s, c);
+    stop_stream_if_unsupported(s, c);
     if (ran && s->shown.stopped != NULL) { /* This consumer has just stopped the stream. */
         struct meta_change change = {.account = s->shown.account,
                                      .stream = s->shown.now,
@@ -207,7 +207,7 @@ static void each_stream(struct meta_engine *e, stream_step step)
 static void check_all_supported(struct meta_engine *, struct stream_node *s)
 {
     for (size_t i = 0; i < s->shown.consumers.count; i++)
-        check_supported(s, consumer_node_at(s, i));
+        stop_stream_if_unsupported(s, consumer_node_at(s, i));
 }
 
 /* Reports the removed consumers of a stream that still exists. The removal of a stream covers its

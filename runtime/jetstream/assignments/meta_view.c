@@ -38,7 +38,7 @@ static bool show_consumer(const struct catalog_account *a, const struct consumer
         return s == NULL;
     if (m != NULL)
         catalog_consumer_apply_cluster_config(m, &config);
-    else if ((m = catalog_consumer_load(s, c->name, &config, created, stopped)) == NULL)
+    else if ((m = catalog_insert_consumer(s, c->name, &config, created, stopped)) == NULL)
         consumer_config_free(&config);
     return m != NULL;
 }
@@ -56,7 +56,7 @@ static void hide(const struct catalog_account *a, const struct meta_change *c)
 
 bool meta_view_update(struct catalog *view, const struct meta_change *c)
 {
-    struct catalog_account *a = catalog_account(view, c->account);
+    struct catalog_account *a = catalog_find_account(view, c->account);
     const char *stopped = c->member ? c->stopped : NULL;
     if (a == NULL)
         return true;

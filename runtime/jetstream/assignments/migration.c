@@ -125,8 +125,8 @@ static bool may_have_committed_apart(const struct converge_view *v, const struct
     return others > members.count / 2;
 }
 
-/* Returns whether the server may still hold a replica. A Go server deletes its replica when it is removed but
- * does not report that, so it counts as done once it is online. */
+/* Returns whether the server may still have a replica. A Go server deletes a removed replica without
+ * reporting it, so an online Go server is assumed to have none. */
 static bool may_have_replica(const struct migration *m, const struct js_peers *servers, raft_id id)
 {
     const struct js_peer *p = js_peers_find(servers, id);

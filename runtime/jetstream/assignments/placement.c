@@ -169,7 +169,7 @@ static uint64_t room_of(const struct placement_member *m, enum store_kind storag
     return most > 0 && (uint64_t)most > used ? (uint64_t)most - used : 0;
 }
 
-static bool has_room_for_stream_reservation(const struct placement_member *m, const struct stream_config *c)
+static bool has_room_to_reserve(const struct placement_member *m, const struct stream_config *c)
 {
     bool memory = c->storage == STORE_MEMORY;
     uint64_t promised = memory ? m->promised_memory : m->promised_storage;
@@ -263,7 +263,7 @@ static bool is_eligible(const struct placement_state *s, const struct placement_
     if ((uint64_t)stream_reserved_bytes(w->config) > room_of(m, w->config->storage) ||
         (w->must_fit && shortfall_of(m, w) > 0)) {
         why->storage = true;
-        why->is_provisional |= has_room_for_stream_reservation(m, w->config);
+        why->is_provisional |= has_room_to_reserve(m, w->config);
         return false;
     }
     if (w->only == NULL && js_peer_lacks_memory(p)) {

@@ -128,7 +128,7 @@ int64_t account_usage_limit(const struct account_usage *u, enum store_kind kind)
     return get(&u->limit[USAGE_ALL][kind]);
 }
 
-static uint64_t usage_toward_limit(const struct account_usage *u, unsigned tier, enum store_kind kind)
+static uint64_t usage_per_replica(const struct account_usage *u, unsigned tier, enum store_kind kind)
 {
     assert(tier > USAGE_ALL && tier < USAGE_TIERS);
     return cluster_wide_usage(u, atomic_load_explicit(&u->tiered, memory_order_relaxed) ? tier : USAGE_ALL,
@@ -142,7 +142,7 @@ uint64_t account_usage_room(const struct account_usage *u, unsigned tier, enum s
     assert(tier > USAGE_ALL && tier < USAGE_TIERS);
     bool tiered = atomic_load_explicit(&u->tiered, memory_order_relaxed);
     *limit = bytes_of(&u->limit[tier][kind]) / (tiered ? 1 : tier);
-    uint64_t used = *limit == 0 ? 0 : usage_toward_limit(u, tier, kind);
+    uint64_t used = *limit == 0 ? 0 : usage_per_replica(u, tier, kind);
     return used < *limit ? *limit - used : 0;
 }
 
@@ -161,7 +161,7 @@ bool account_usage_allows_replica_change(const struct account_usage *u, unsigned
 
 /* ---- shares ---- */
 
-/* Returns the bytes of this server's streams in a tier, or in USAGE_ALL, on all their replicas. */
+/* Returns the bytes stored here in a limits tier (or USAGE_ALL), multiplied by their replica counts. */
 static uint64_t bytes_on_all_replicas(const struct account_usage *u, unsigned tier, enum store_kind kind)
 {
     uint64_t all = 0;
@@ -192,11 +192,12 @@ bool account_usage_must_pause_writes(const struct account_usage *u, unsigned tie
                    began = bytes_of(&u->round_began_with[counted][kind]),
                    in_flight = bytes_of(&u->in_flight[kind]),
                    now = usage_sum(bytes_on_all_replicas(u, counted, kind), in_flight);
-    /* Each server may always add limit / USAGE_PARTS bytes, divided by the number of writing servers. */
+    /* Between two usage reports, the writers together may always add 1/USAGE_PARTS of the limit. */
     if (now <= began || now - began < limit / USAGE_PARTS / (is_alone ? 1 : writers))
         return false;
     const uint64_t used = cluster_wide_usage(u, counted, kind), grown = now - began;
-    /* This server's share is the room that was free before its own growth, divided among the writers. */
+    /* In one report interval, each writer may use an equal part of the free quota. What this server has
+     * stored in the interval (`grown`) still counts as free. */
     return used < limit &&
            usage_sum(times(grown, is_alone ? 1 : writers), in_flight) >= usage_sum(limit - used, grown);
 }

@@ -25,17 +25,18 @@ struct account_usage {
     _Atomic int64_t remote[USAGE_TIERS][USAGE_KINDS];
     /* The limit that applies to a stream with that many replicas. USAGE_ALL has the sum, for monitoring. */
     _Atomic int64_t limit[USAGE_TIERS][USAGE_KINDS];
-    _Atomic int64_t least_limit;                  /* the smallest positive limit, or 0 */
-    _Atomic int64_t max_ack_pending[USAGE_TIERS]; /* for consumers with that many replicas; 0 or less: none */
-    /* For account_usage_must_pause_writes: the bytes of this server's streams, with all replicas, when the
-     * round of usage reports began; and the number of servers that share the free quota. */
+    _Atomic int64_t least_limit;                  /* the smallest positive value in `limit`, or 0 */
+    _Atomic int64_t max_ack_pending[USAGE_TIERS]; /* by replica count; 0 or less means no limit */
+    /* The result of bytes_on_all_replicas when the current usage report interval began, and the number of
+     * servers among which the free quota is divided. account_usage_must_pause_writes reads both. */
     _Atomic int64_t round_began_with[USAGE_TIERS][USAGE_KINDS];
     atomic_uint writers;
-    /* The bytes that this server's leaders have proposed and not yet stored, on all replicas. */
+    /* The bytes that stream leaders on this server have proposed but not stored, counting all replicas. */
     _Atomic int64_t in_flight[USAGE_KINDS];
-    /* delivery_host.catalog_changes + 1 when this server last led all the account's streams, or 0. */
+    /* While this equals catalog_changes + 1, this server leads all the account's streams, and need not share
+     * the free quota with other servers. Each usage report sets it to that value, or else to 0. */
     _Atomic uint64_t alone_at;
-    atomic_bool has_paused; /* A stream has paused until the next round of usage reports. */
+    atomic_bool has_paused; /* Writes wait for the next report interval, as this server's quota is used. */
     atomic_bool tiered;
     atomic_bool limited; /* at least one limit is finite */
 };
@@ -68,8 +69,8 @@ int64_t account_usage_limit(const struct account_usage *, enum store_kind);
  * that one may have. *limit is 0 if there is no such limit. */
 uint64_t account_usage_room(const struct account_usage *, unsigned tier, enum store_kind, uint64_t *limit);
 
-/* Returns whether a stream of `bytes` stays within the limits when its replica count goes from `from` to
- * `to`. `assigned` is the usage of the new tier, or of USAGE_ALL, once all replicas have caught up. */
+/* Returns whether a stream of `bytes` fits the limits if its replica count changes from `from` to `to`.
+ * `assigned` is what the new limits tier (or USAGE_ALL) will use once all replicas have caught up. */
 bool account_usage_allows_replica_change(const struct account_usage *, unsigned from, unsigned to,
                                          enum store_kind, uint64_t bytes, uint64_t assigned);
 
@@ -78,13 +79,13 @@ bool account_usage_allows_replica_change(const struct account_usage *, unsigned 
  * A publish does not wait for the other servers' usage. So that they cannot each fill what is left of a
  * limit, a server adds only its share of that in one round of reports. */
 
-/* A stream reports at once when it has changed by limit / USAGE_PARTS, the growth allowed between reports. */
+/* A stream that has changed by limit / USAGE_PARTS bytes triggers a usage report at once. */
 enum { USAGE_PARTS = 64 };
 
-/* [API loop] Begins a round of usage reports, in which `writers` servers may add to the usage. */
+/* [API loop] Begins an interval between usage reports, in which `writers` servers may add to the usage. */
 void account_usage_begin_report_interval(struct account_usage *, unsigned writers);
-/* Returns whether this server has used its share of the limit for that tier. If it `is_alone`, its share is
- * all that is left. It returns false at the limit itself, where account_usage_check refuses. */
+/* Returns whether this server has used its part of the free quota. With `is_alone` it is the only writer and
+ * may use all of it. Returns false once the limit is reached, because account_usage_check then refuses. */
 bool account_usage_must_pause_writes(const struct account_usage *, unsigned tier, enum store_kind,
                                      bool is_alone);
 

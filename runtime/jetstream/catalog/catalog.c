@@ -26,7 +26,7 @@ void js_meta_limit(struct catalog *m, const struct js_server_limits *limits, int
 
 static void account_free(struct catalog_account *a)
 {
-    a->subject_owners.count = 0; /* Each stream's drop would otherwise scan the whole index. */
+    a->subject_owners.count = 0; /* Otherwise catalog_stream_drop would scan the index for each stream. */
     while (a->streams.count > 0)
         catalog_stream_drop(stream_at(a, a->streams.count - 1));
     free(a->streams.items);
@@ -45,14 +45,14 @@ void js_meta_free(struct catalog *m)
     free(m);
 }
 
-struct catalog_account *catalog_account(const struct catalog *m, slice name)
+struct catalog_account *catalog_find_account(const struct catalog *m, slice name)
 {
     return names_get(&m->accounts, name);
 }
 
-void catalog_account_set(struct catalog *m, slice name, const struct catalog_limits *limits)
+void catalog_upsert_account(struct catalog *m, slice name, const struct catalog_limits *limits)
 {
-    struct catalog_account *a = catalog_account(m, name);
+    struct catalog_account *a = catalog_find_account(m, name);
     if (a == NULL) {
         a = must_calloc(1, sizeof(*a) + name.len);
         a->meta = m;
@@ -76,7 +76,7 @@ void catalog_account_drop(struct catalog *m, slice name)
 uint32_t catalog_find_capturing_stream(struct catalog *m, slice account, slice subject, bool *has_account)
 {
     pthread_mutex_lock(&m->lock);
-    const struct catalog_account *a = catalog_account(m, account);
+    const struct catalog_account *a = catalog_find_account(m, account);
     const bool may_be_owned = a != NULL && subject_owners_may_match(&a->subject_owners, subject);
     const struct catalog_stream *s =
         may_be_owned ? subject_owners_find(&a->subject_owners, subject, false) : NULL;
@@ -90,7 +90,7 @@ bool catalog_has_capturing_streams(struct catalog *m, slice account)
 {
     bool found = false;
     pthread_mutex_lock(&m->lock);
-    const struct catalog_account *a = catalog_account(m, account);
+    const struct catalog_account *a = catalog_find_account(m, account);
     for (size_t i = 0; a != NULL && !found && i < a->subject_owners.count; i++) {
         const struct owned_subject *s = &a->subject_owners.items[i];
         found = s->subject.ptr[0] != '$' && !((const struct catalog_stream *)s->owner)->config.no_ack;
@@ -102,7 +102,7 @@ bool catalog_has_capturing_streams(struct catalog *m, slice account)
 bool catalog_would_capture_replies(struct catalog *m, slice account, slice pattern)
 {
     pthread_mutex_lock(&m->lock);
-    const struct catalog_account *a = catalog_account(m, account);
+    const struct catalog_account *a = catalog_find_account(m, account);
     const struct catalog_stream *s =
         a == NULL ? NULL
                   : subject_owners_find(&a->subject_owners, pattern, slice_starts(pattern, SLICE_LIT("_")));
@@ -114,13 +114,13 @@ bool catalog_would_capture_replies(struct catalog *m, slice account, slice patte
 bool catalog_stores_subject(struct catalog *m, slice account, slice subject)
 {
     pthread_mutex_lock(&m->lock);
-    const struct catalog_account *a = catalog_account(m, account);
+    const struct catalog_account *a = catalog_find_account(m, account);
     const bool stores = a != NULL && subject_owners_find(&a->subject_owners, subject, false) != NULL;
     pthread_mutex_unlock(&m->lock);
     return stores;
 }
 
-void catalog_adjust_unrecovered_streams(struct catalog *m, bool is_unrecovered)
+void catalog_adjust_unopened_count(struct catalog *m, bool is_unrecovered)
 {
     if (is_unrecovered)
         atomic_fetch_add(&m->unrecovered, 1);
@@ -128,7 +128,7 @@ void catalog_adjust_unrecovered_streams(struct catalog *m, bool is_unrecovered)
         atomic_fetch_sub(&m->unrecovered, 1);
 }
 
-bool catalog_has_unrecovered_streams(struct catalog *m)
+bool catalog_has_unopened_streams(struct catalog *m)
 {
     return atomic_load(&m->unrecovered) > 0;
 }
@@ -136,14 +136,14 @@ bool catalog_has_unrecovered_streams(struct catalog *m)
 bool catalog_has_account(struct catalog *m, slice account)
 {
     pthread_mutex_lock(&m->lock);
-    bool has = catalog_account(m, account) != NULL;
+    bool has = catalog_find_account(m, account) != NULL;
     pthread_mutex_unlock(&m->lock);
     return has;
 }
 
 static const struct catalog_stream *find_stream(const struct catalog *m, slice account, slice stream)
 {
-    const struct catalog_account *a = catalog_account(m, account);
+    const struct catalog_account *a = catalog_find_account(m, account);
     return a == NULL ? NULL : catalog_stream(a, stream);
 }
 
@@ -170,7 +170,7 @@ bool catalog_copy_consumer(struct catalog *m, slice account, slice stream, slice
     return c != NULL;
 }
 
-bool catalog_stream_removes_acked(struct catalog *m, slice account, slice stream)
+bool catalog_does_stream_remove_on_ack(struct catalog *m, slice account, slice stream)
 {
     pthread_mutex_lock(&m->lock);
     const struct catalog_stream *s = find_stream(m, account, stream);

@@ -2,11 +2,10 @@
  * update is allowed. It is not the meta group, which is the Raft group that places streams in a cluster
  * (assignments/).
  *
- * The catalog only decides and records. A stream or consumer that it admits takes its name, subjects and
- * reserved bytes at once. If the caller then fails to carry out the change, it undoes it with
- * catalog_stream_drop, catalog_stream_revert or their equivalents for consumers. Requests can therefore be
- * decided faster than they are carried out, provided that the changes of one stream are carried out in
- * order.
+ * The catalog only decides and records. It reserves the name, subjects and bytes of an accepted stream or
+ * consumer at once. If the caller then fails to carry out the change, it undoes it with catalog_stream_drop,
+ * catalog_stream_revert or their equivalents for consumers. Requests can therefore be decided faster than
+ * they are carried out, provided that the changes of one stream are carried out in order.
  *
  * In a cluster the meta leader's catalog decides. The results reach every server's catalog through the log
  * (catalog_stream_apply_cluster_config).
@@ -37,11 +36,10 @@ struct catalog_options {
      * all calls have returned true (account_mappings_all). May be NULL if there are no mappings. */
     bool (*all_mapped)(void *ctx, slice account, slice subject, bool (*fn)(void *fn_ctx, slice subject),
                        void *fn_ctx);
-    /* Returns whether the account has room for the stream's present bytes with the replicas of `next`. May be
-     * NULL. */
+    /* Returns whether the account has room for the stream's data at `next`'s replica count. May be NULL. */
     bool (*fits_replicas)(void *ctx, const struct catalog_stream *, const struct stream_config *next);
     void *ctx;
-    _Atomic uint64_t *changes; /* incremented after a stream has got subjects; may be NULL */
+    _Atomic uint64_t *changes; /* incremented whenever a stream's subjects are indexed; may be NULL */
 };
 
 /* An account's limits: either one set at index 0 or, if `tiered`, one for each number of replicas. */
@@ -89,7 +87,7 @@ struct catalog_stream {
     struct names consumers; /* name -> struct catalog_consumer */
     /* The reason why the stream cannot run on this server, such as a newer API level, or NULL if it can. */
     char *offline;
-    struct catalog_stream *next_copy, **copy_link; /* the links in the account's list `copies` */
+    struct catalog_stream *next_copy, **copy_link; /* in the account's list of mirrors and sourcing streams */
     bool hidden; /* it is being restored: its name and subjects are taken, but the API hides it */
 };
 
@@ -115,8 +113,8 @@ void js_meta_limit(struct catalog *, const struct js_server_limits *, int64_t ma
 /* ---- accounts ---- */
 
 /* Returns the account, or NULL if it has no JetStream. */
-struct catalog_account *catalog_account(const struct catalog *, slice name);
-void catalog_account_set(struct catalog *, slice name, const struct catalog_limits *);
+struct catalog_account *catalog_find_account(const struct catalog *, slice name);
+void catalog_upsert_account(struct catalog *, slice name, const struct catalog_limits *);
 /* Removes and frees an account with its streams, if it exists. */
 void catalog_account_drop(struct catalog *, slice name);
 
@@ -161,7 +159,7 @@ bool catalog_stream_update(struct catalog_stream *, struct stream_config *config
 void catalog_stream_revert(struct catalog_stream *, uint64_t revision, struct stream_config *old);
 /* Removes and frees the stream with its consumers. */
 void catalog_stream_drop(struct catalog_stream *);
-/* Takes a configuration that the cluster has decided, without validation. */
+/* Takes ownership of a configuration from the meta group, and applies it without validation. */
 void catalog_stream_apply_cluster_config(struct catalog_stream *, struct stream_config *);
 
 /* Adds a stream from disk or from the cluster, without validation, and takes its configuration. `offline`
@@ -180,23 +178,24 @@ enum consumer_action { ACTION_ANY, ACTION_CREATE, ACTION_UPDATE };
 /* Validates a client's configuration and creates or updates the consumer `name`, as the action allows.
  * With CATALOG_CREATED the catalog takes the configuration. With CATALOG_CHANGED *config is the old one, for
  * the caller to free or to revert to. */
-enum catalog_verdict catalog_consumer_put(struct catalog_stream *, slice name, struct consumer_config *config,
-                                          enum consumer_action, bool pedantic, int64_t now,
-                                          struct catalog_consumer **, struct js_failure *);
+enum catalog_verdict catalog_consumer_upsert(struct catalog_stream *, slice name,
+                                             struct consumer_config *config, enum consumer_action,
+                                             bool pedantic, int64_t now, struct catalog_consumer **,
+                                             struct js_failure *);
 /* Undoes a consumer's update, as catalog_stream_revert does for a stream. */
 void catalog_consumer_revert(struct catalog_consumer *, uint64_t revision, struct consumer_config *old);
 /* Sets the end of the pause, or clears it with STORE_TIME_NONE. *old receives the previous configuration,
  * as in an update. Returns false, with no change, on allocation failure. */
 bool catalog_consumer_pause(struct catalog_consumer *, int64_t until, struct consumer_config *old);
-/* These three work like catalog_stream_drop, catalog_stream_apply_cluster_config and catalog_stream_load, for
- * a consumer.
- */
+/* The next three functions are the consumer's versions of catalog_stream_drop,
+ * catalog_stream_apply_cluster_config and catalog_stream_load. */
 void catalog_consumer_drop(struct catalog_consumer *);
-/* The `offline` reason of an unreadable consumer. Creating it again retries opening its state. */
+/* The `offline` reason of a consumer with unreadable files. A new create request retries reading them. */
 #define CONSUMER_UNREADABLE_TEXT "its files could not be read; the server's log says why"
 void catalog_consumer_apply_cluster_config(struct catalog_consumer *, struct consumer_config *);
-struct catalog_consumer *catalog_consumer_load(struct catalog_stream *, slice name, struct consumer_config *,
-                                               int64_t created, const char *offline);
+struct catalog_consumer *catalog_insert_consumer(struct catalog_stream *, slice name,
+                                                 struct consumer_config *, int64_t created,
+                                                 const char *offline);
 
 /* Returns true unless the consumer is marked `direct` or `sourcing`, to feed a mirror or source. */
 bool catalog_consumer_is_public(const struct catalog_consumer *);
@@ -206,11 +205,11 @@ bool catalog_consumer_counts_toward_limit(const struct catalog_consumer *);
 /* If the stream exceeds max_consumers, returns the newest direct consumer that counts against that limit.
  * Otherwise returns NULL. */
 struct catalog_consumer *catalog_find_consumer_over_limit(const struct catalog_stream *);
-/* Returns whether a former leader of the stream must delete the consumer, because the next leader would not
- * know of it. That holds for a direct consumer that counts against max_consumers. */
+/* Returns true for a `direct` consumer that counts toward max_consumers. A stream leader that steps down must
+ * delete it, because the next leader would not know of it. */
 bool catalog_must_delete_consumer_on_stepdown(const struct catalog_consumer *);
 /* Returns whether the `direct` and `sourcing` consumers that are created through a leaf node count against
  * max_consumers, as those of clients do (hardening.limit_consumers, JS_COUNTED_KEY). */
-bool catalog_limits_leaf_node_consumers(const struct catalog_stream *);
+bool catalog_must_count_leaf_consumers(const struct catalog_stream *);
 
 #endif

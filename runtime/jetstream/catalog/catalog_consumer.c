@@ -15,9 +15,9 @@ bool catalog_consumer_is_public(const struct catalog_consumer *c)
     return !c->config.direct && !c->config.sourcing;
 }
 
-struct catalog_consumer *catalog_consumer_load(struct catalog_stream *s, slice name,
-                                               struct consumer_config *config, int64_t created,
-                                               const char *offline)
+struct catalog_consumer *catalog_insert_consumer(struct catalog_stream *s, slice name,
+                                                 struct consumer_config *config, int64_t created,
+                                                 const char *offline)
 {
     if (catalog_consumer(s, name) != NULL)
         return NULL;
@@ -102,7 +102,7 @@ static enum catalog_verdict update_existing_consumer(struct catalog_consumer *c,
         js_fail(f, JS_ERR_CONSUMER_ALREADY_EXISTS);
         return CATALOG_REFUSED;
     }
-    if (!catalog_check_filters(c->stream, c->name, config, f))
+    if (!catalog_check_filter_overlap(c->stream, c->name, config, f))
         return CATALOG_REFUSED;
     if (!consumer_config_check_update(&c->config, config, bound, f))
         return CATALOG_REFUSED;
@@ -125,16 +125,16 @@ static struct catalog_consumer *create(struct catalog_stream *s, slice name, str
     if (!check_name(name, config->durable_name.len > 0, f) ||
         !catalog_check_name_case(s->account->meta, &s->consumers, name, JS_ERR_CONSUMER_CREATE, f))
         return NULL;
-    struct catalog_consumer *c = catalog_consumer_load(s, name, config, now, NULL);
+    struct catalog_consumer *c = catalog_insert_consumer(s, name, config, now, NULL);
     if (c == NULL)
         js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     return c;
 }
 
-enum catalog_verdict catalog_consumer_put(struct catalog_stream *s, slice name,
-                                          struct consumer_config *config, enum consumer_action action,
-                                          bool pedantic, int64_t now, struct catalog_consumer **consumer,
-                                          struct js_failure *f)
+enum catalog_verdict catalog_consumer_upsert(struct catalog_stream *s, slice name,
+                                             struct consumer_config *config, enum consumer_action action,
+                                             bool pedantic, int64_t now, struct catalog_consumer **consumer,
+                                             struct js_failure *f)
 {
     struct catalog_consumer *unreadable = NULL;
     *consumer = catalog_consumer(s, name);
@@ -149,7 +149,7 @@ enum catalog_verdict catalog_consumer_put(struct catalog_stream *s, slice name,
     if (*consumer != NULL)
         consumer_config_keep_pause(config, &(*consumer)->config);
     if (!validate_config(s->account, &s->config, config, pedantic, f) ||
-        !catalog_check_dead_letter(s, config, f) ||
+        !catalog_is_dead_letter_loop_free(s, config, f) ||
         !catalog_check_consumer_size(*consumer != NULL ? &(*consumer)->config : NULL, config, f))
         return CATALOG_REFUSED;
     if (*consumer != NULL)

@@ -105,8 +105,8 @@ static bool is_loop_free(void *ctx, slice subject)
     return !loops_when_published(w, w->origin, subject);
 }
 
-bool catalog_check_dead_letter(const struct catalog_stream *s, const struct consumer_config *c,
-                               struct js_failure *f)
+bool catalog_is_dead_letter_loop_free(const struct catalog_stream *s, const struct consumer_config *c,
+                                      struct js_failure *f)
 {
     const struct catalog_options *o = &s->account->meta->options;
     struct walk w = {.origin = s, .consumer = c};

@@ -16,19 +16,19 @@ bool catalog_consumer_counts_toward_limit(const struct catalog_consumer *c)
     return catalog_consumer_is_public(c) || has_counted_key(&c->config);
 }
 
-/* Returns true for a consumer that feeds no mirror or source. With `claimed`, it also returns true for one
- * marked with JS_COUNTED_KEY, which a client created with `direct` or `sourcing`. */
-static bool is_client_consumer(const struct catalog_consumer *c, bool claimed)
+/* Returns true for a readable consumer that is neither `direct` nor `sourcing`. With `claimed`, a direct or
+ * sourcing consumer counts too if a client, and not a server, has created it (JS_COUNTED_KEY). */
+static bool is_user_created_consumer(const struct catalog_consumer *c, bool claimed)
 {
     return !catalog_consumer_is_unreadable(c) &&
            (claimed ? catalog_consumer_counts_toward_limit(c) : catalog_consumer_is_public(c));
 }
 
-static uint64_t count_public(const struct catalog_stream *s, bool claimed)
+static uint64_t count_user_created_consumers(const struct catalog_stream *s, bool claimed)
 {
     uint64_t count = 0;
     for (size_t i = 0; i < s->consumers.count; i++)
-        count += is_client_consumer(s->consumers.items[i].value, claimed);
+        count += is_user_created_consumer(s->consumers.items[i].value, claimed);
     return count;
 }
 
@@ -63,8 +63,8 @@ static bool check_no_filter_overlap(const struct overlap_index *own, struct code
     return theirs.count > 0 || js_fail(f, JS_ERR_CONSUMER_WQ_CONSUMER_NOT_UNIQUE);
 }
 
-bool catalog_check_filters(const struct catalog_stream *s, slice name, const struct consumer_config *c,
-                           struct js_failure *f)
+bool catalog_check_filter_overlap(const struct catalog_stream *s, slice name, const struct consumer_config *c,
+                                  struct js_failure *f)
 {
     const struct codec_json_strings filters = filters_of(c);
     struct overlap_index own;
@@ -73,7 +73,8 @@ bool catalog_check_filters(const struct catalog_stream *s, slice name, const str
         return true;
     if (filters.count == 0) {
         const struct catalog_consumer *self = catalog_consumer(s, name);
-        const uint64_t others = count_public(s, false) - (self != NULL && is_client_consumer(self, false));
+        const uint64_t others =
+            count_user_created_consumers(s, false) - (self != NULL && is_user_created_consumer(self, false));
         return others == 0 || js_fail(f, JS_ERR_CONSUMER_WQ_MULTIPLE_UNFILTERED);
     }
     bool ok = true;
@@ -93,7 +94,7 @@ static bool check_max_consumers(const struct catalog_stream *s, int64_t max_cons
 {
     int64_t most = consumer_limit(s, max_consumers);
     return most <= 0 || s->consumers.count < (uint64_t)most ||
-           (!counts_all && count_public(s, true) < (uint64_t)most) ||
+           (!counts_all && count_user_created_consumers(s, true) < (uint64_t)most) ||
            js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
 }
 
@@ -108,7 +109,7 @@ struct catalog_consumer *catalog_find_consumer_over_limit(const struct catalog_s
         if (c->config.direct && has_counted_key(&c->config) && (newest == NULL || c->serial > newest->serial))
             newest = c;
     }
-    return newest != NULL && count_public(s, true) > (uint64_t)most ? newest : NULL;
+    return newest != NULL && count_user_created_consumers(s, true) > (uint64_t)most ? newest : NULL;
 }
 
 bool catalog_must_delete_consumer_on_stepdown(const struct catalog_consumer *c)
@@ -116,7 +117,7 @@ bool catalog_must_delete_consumer_on_stepdown(const struct catalog_consumer *c)
     return c->config.direct && has_counted_key(&c->config);
 }
 
-bool catalog_limits_leaf_node_consumers(const struct catalog_stream *s)
+bool catalog_must_count_leaf_consumers(const struct catalog_stream *s)
 {
     return s->account->meta->options.limits.limit_consumers;
 }
@@ -137,15 +138,15 @@ bool catalog_check_restored_consumer(const struct catalog_stream *s, const struc
                                      struct js_failure *f)
 {
     int64_t of_stream = s->config.max_consumers > 0 ? INT64_MAX : 0;
-    /* A client can edit a backup, so every restored consumer counts toward the limit. */
+    /* A client can edit a backup, so even direct and sourcing consumers count toward the limit. */
     if (!check_max_consumers(s, of_stream, true, f))
         return false;
     return c->direct || c->sourcing || check_count_and_policies(s, c, of_stream, f);
 }
 
-/* Returns the limit for new consumers. If none is configured, a default applies, except to MQTT's streams,
- * which need a consumer for each server, shared subscription and older session. */
-static int64_t limit_for_new_consumers(const struct catalog_stream *s)
+/* Returns max_consumers, or a default if no limit is set. MQTT's streams get no default, because they need a
+ * consumer for each server, each shared subscription and each session without a queue. */
+static int64_t max_consumers_or_default(const struct catalog_stream *s)
 {
     enum { DEFAULT_MAX_CONSUMERS = 1000 };
     const bool is_unset = consumer_limit(s, s->config.max_consumers) == 0;
@@ -157,7 +158,7 @@ bool catalog_check_new_consumer(const struct catalog_stream *s, slice name, cons
                                 struct js_failure *f)
 {
     if (c->direct || c->sourcing)
-        return !has_counted_key(c) || check_max_consumers(s, limit_for_new_consumers(s), false, f);
-    return check_count_and_policies(s, c, limit_for_new_consumers(s), f) &&
-           catalog_check_filters(s, name, c, f);
+        return !has_counted_key(c) || check_max_consumers(s, max_consumers_or_default(s), false, f);
+    return check_count_and_policies(s, c, max_consumers_or_default(s), f) &&
+           catalog_check_filter_overlap(s, name, c, f);
 }

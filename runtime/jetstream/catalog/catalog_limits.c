@@ -159,8 +159,8 @@ static bool check_consumers(const struct js_account_limits *limits, const struct
            js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
 }
 
-bool catalog_check_new_stream(const struct catalog_account *a, const struct stream_config *c,
-                              struct js_failure *f)
+bool catalog_check_new_stream_limits(const struct catalog_account *a, const struct stream_config *c,
+                                     struct js_failure *f)
 {
     const struct js_account_limits *limits = catalog_account_limits(a, c->num_replicas);
     if (limits == NULL)

@@ -16,7 +16,7 @@ struct catalog {
     struct names accounts;     /* name -> struct catalog_account */
     uint64_t serials;          /* the last serial or revision that was issued */
     uint64_t reserved[2];      /* bytes that all accounts have reserved, indexed by enum store_kind */
-    atomic_size_t unrecovered; /* see catalog_adjust_unrecovered_streams */
+    atomic_size_t unrecovered; /* The number of streams that are not open, whose subjects may be unknown. */
 };
 
 static inline struct catalog_stream *stream_at(const struct catalog_account *a, size_t i)
@@ -33,8 +33,8 @@ static inline struct catalog_consumer *consumer_at(const struct catalog_stream *
 void catalog_adjust_totals_for_stream(const struct catalog_stream *, int sign);
 /* Check a new stream, or an update, against the limits of the account and the server. For an update only
  * the growth has to fit. */
-bool catalog_check_new_stream(const struct catalog_account *, const struct stream_config *,
-                              struct js_failure *);
+bool catalog_check_new_stream_limits(const struct catalog_account *, const struct stream_config *,
+                                     struct js_failure *);
 bool catalog_check_stream_update_limits(const struct catalog_account *, const struct stream_config *old,
                                         const struct stream_config *, struct js_failure *);
 
@@ -52,16 +52,17 @@ bool catalog_check_consumer_size(const struct consumer_config *old, const struct
 /* Checks a new consumer against max_consumers and the rules of work queues. */
 bool catalog_check_new_consumer(const struct catalog_stream *, slice name, const struct consumer_config *,
                                 struct js_failure *);
-/* Runs on a restored consumer those checks of catalog_check_new_consumer that no update can invalidate. */
+/* Checks a restored consumer like catalog_check_new_consumer, but allows overlapping filters and ignores the
+ * stream's max_consumers, because updates may have left the original stream in such a state. */
 bool catalog_check_restored_consumer(const struct catalog_stream *, const struct consumer_config *,
                                      struct js_failure *);
 /* Checks that the consumer's filters overlap no other consumer's, if the stream is a work queue. */
-bool catalog_check_filters(const struct catalog_stream *, slice name, const struct consumer_config *,
-                           struct js_failure *);
+bool catalog_check_filter_overlap(const struct catalog_stream *, slice name, const struct consumer_config *,
+                                  struct js_failure *);
 
 /* Checks that the consumer's dead letters cannot come back to it. */
-bool catalog_check_dead_letter(const struct catalog_stream *, const struct consumer_config *,
-                               struct js_failure *);
+bool catalog_is_dead_letter_loop_free(const struct catalog_stream *, const struct consumer_config *,
+                                      struct js_failure *);
 
 /* An unreadable consumer is offline and counts toward no limit, so that it can be created again. */
 static inline bool catalog_consumer_is_unreadable(const struct catalog_consumer *c)

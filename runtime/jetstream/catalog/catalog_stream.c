@@ -83,10 +83,10 @@ static bool check_dir_name(const struct catalog_account *a, const struct stream_
            js_fail_text(f, JS_ERR_STREAM_CREATE, "%s", "error creating store for stream");
 }
 
-/* Creations, restores and updates all call check_config_alone and then check_against_other_streams, with
- * their own checks in between. A rule for all three belongs in one of the two. */
-static bool check_config_alone(const struct catalog_account *a, struct stream_config *c,
-                               const struct stream_rules *rules, struct js_failure *f)
+/* Checks the configuration without regard to other streams. Create, restore and update requests each call
+ * this and later check_against_other_streams, so put a rule for all three into one of the two. */
+static bool check_config_and_server_support(const struct catalog_account *a, struct stream_config *c,
+                                            const struct stream_rules *rules, struct js_failure *f)
 {
     return stream_config_check(c, rules, f) && check_server(a, c, f);
 }
@@ -133,7 +133,8 @@ static void index_stream(struct catalog_stream *s)
         atomic_fetch_add(changes, 1);
 }
 
-static void enter(struct catalog_account *a, struct catalog_stream *s, const struct stream_config *c)
+static void add_stream_to_account(struct catalog_account *a, struct catalog_stream *s,
+                                  const struct stream_config *c)
 {
     s->account = a;
     s->config = *c;
@@ -150,7 +151,7 @@ struct catalog_stream *catalog_stream_load(struct catalog_account *a, struct str
         return NULL;
     struct catalog_stream *s = must_calloc(1, sizeof(*s) + c->name.len);
     s->name = slice_make(memcpy(s + 1, slice_ptr(c->name), c->name.len), c->name.len);
-    enter(a, s, c);
+    add_stream_to_account(a, s, c);
     s->created = created;
     s->serial = s->revision = ++a->meta->serials;
     s->offline = offline == NULL ? NULL : must_strdup(offline);
@@ -163,11 +164,11 @@ enum catalog_verdict catalog_stream_create(struct catalog_account *a, struct str
                                            int64_t now, struct catalog_stream **stream, struct js_failure *f)
 {
     const struct stream_rules rules = catalog_stream_validation_rules(a, c, pedantic);
-    if (!check_creatable(c, f) || !check_source_count(c, 0, f) || !catalog_check_new_stream(a, c, f) ||
-        !check_config_alone(a, c, &rules, f))
+    if (!check_creatable(c, f) || !check_source_count(c, 0, f) || !catalog_check_new_stream_limits(a, c, f) ||
+        !check_config_and_server_support(a, c, &rules, f))
         return CATALOG_REFUSED;
     *stream = catalog_stream(a, c->name);
-    /* The configuration of an offline stream may be known only in part, so nothing equals it. */
+    /* An offline stream's configuration may be incomplete, so the request cannot be compared with it. */
     if (*stream != NULL && (*stream)->offline != NULL) {
         js_fail_text(f, JS_ERR_STREAM_OFFLINE_REASON, "%s", (*stream)->offline);
         return CATALOG_REFUSED;
@@ -178,7 +179,7 @@ enum catalog_verdict catalog_stream_create(struct catalog_account *a, struct str
         js_fail(f, JS_ERR_STREAM_NAME_EXIST);
         return CATALOG_REFUSED;
     }
-    if (!catalog_check_stream_size(NULL, c, f) || !catalog_check_new_stream(a, c, f) ||
+    if (!catalog_check_stream_size(NULL, c, f) || !catalog_check_new_stream_limits(a, c, f) ||
         !check_against_other_streams(a, c, f) || !check_dir_name(a, c, f))
         return CATALOG_REFUSED;
     *stream = catalog_stream_load(a, c, now, NULL);
@@ -198,7 +199,7 @@ struct catalog_stream *catalog_stream_restore(struct catalog_account *a, struct 
                      "a backup cannot be restored with the metadata " TIER_RECOVER_KEY);
         return NULL;
     }
-    if (!check_config_alone(a, c, &rules, f) || !catalog_check_new_stream(a, c, f))
+    if (!check_config_and_server_support(a, c, &rules, f) || !catalog_check_new_stream_limits(a, c, f))
         return NULL;
     if (catalog_stream(a, c->name) != NULL) {
         js_fail(f, JS_ERR_STREAM_NAME_EXIST_RESTORE_FAILED);
@@ -261,7 +262,8 @@ bool catalog_stream_update(struct catalog_stream *s, struct stream_config *next,
 {
     struct catalog_account *a = s->account;
     const struct stream_rules rules = catalog_stream_validation_rules(a, next, pedantic);
-    if (!check_source_count(next, s->config.sources.count, f) || !check_config_alone(a, next, &rules, f) ||
+    if (!check_source_count(next, s->config.sources.count, f) ||
+        !check_config_and_server_support(a, next, &rules, f) ||
         !stream_config_check_update(&s->config, next, f) || !catalog_check_stream_size(&s->config, next, f) ||
         !catalog_check_stream_update_limits(a, &s->config, next, f) || !check_consumer_limits(s, next, f) ||
         !check_against_other_streams(a, next, f))
@@ -302,7 +304,7 @@ void catalog_each_stream_with_origins(struct catalog *m, slice account,
                                       void (*fn)(void *ctx, const struct stream_config *), void *ctx)
 {
     pthread_mutex_lock(&m->lock);
-    const struct catalog_account *a = catalog_account(m, account);
+    const struct catalog_account *a = catalog_find_account(m, account);
     for (const struct catalog_stream *s = a != NULL ? a->copies : NULL; s != NULL; s = s->next_copy)
         fn(ctx, &s->config);
     pthread_mutex_unlock(&m->lock);

@@ -49,7 +49,7 @@ void subject_owners_add(struct subject_owners *c, const struct codec_json_string
     size_t old = c->count, more = subjects->count;
     if (more == 0)
         return;
-    /* The new entries are sorted in spare room, and then merged. */
+    /* Sort the new entries in spare space at the array's end, then merge them with the old ones. */
     ARRAY_MUST_RESERVE(c->items, c->cap, old + 2 * more, 0);
     struct owned_subject *fresh = c->items + old + more;
     for (size_t i = 0; i < more; i++)
@@ -75,17 +75,17 @@ void subject_owners_remove(struct subject_owners *c, const void *owner)
     c->count = kept;
 }
 
-/* A search calls `visit` for the owner of each overlapping subject, until that returns true. */
+/* A search calls `visit` for the owner of each overlapping subject, until `visit` returns true. */
 struct search {
     slice subject;
     bool (*visit)(void *ctx, const void *owner);
     void *ctx;
 };
 
-/* Searches the entries whose literal prefix starts with `start` or, with `exactly`, equals it. Returns the
- * owner that has ended the search, or NULL. */
-static const void *search_prefix(const struct subject_owners *c, slice start, bool exactly,
-                                 const struct search *s)
+/* Searches the entries whose literal prefix starts with `start`, or equals it if `exactly` is set. Returns
+ * the owner for which `visit` returned true, or NULL. */
+static const void *find_owner_by_literal_prefix(const struct subject_owners *c, slice start, bool exactly,
+                                                const struct search *s)
 {
     for (size_t i = place_of(c, start); i < c->count; i++) {
         const struct owned_subject *owned_subject = &c->items[i];
@@ -107,16 +107,17 @@ static const void *search_all(const struct subject_owners *c, const struct searc
     /* First search the patterns that share leading tokens with this subject and continue with a wildcard. */
     for (size_t i = skips_leading_wildcards; i < fixed; i++) {
         bool boundary = i == 0 || subject.ptr[i - 1] == '.';
-        const void *other = boundary ? search_prefix(c, slice_first(subject, i), true, s) : NULL;
+        const void *other =
+            boundary ? find_owner_by_literal_prefix(c, slice_first(subject, i), true, s) : NULL;
         if (other != NULL)
             return other;
     }
     /* Then search the entries that start with its whole literal prefix. For a literal subject, only an equal
      * prefix can match. */
-    return search_prefix(c, slice_first(subject, fixed), fixed == subject.len, s);
+    return find_owner_by_literal_prefix(c, slice_first(subject, fixed), fixed == subject.len, s);
 }
 
-static bool is_other_owner(void *ctx, const void *owner)
+static bool differs_from_given_owner(void *ctx, const void *owner)
 {
     return owner != *(const void **)ctx;
 }
@@ -124,7 +125,8 @@ static bool is_other_owner(void *ctx, const void *owner)
 static const void *find_overlap_of_subject(const struct subject_owners *c, slice subject, const void *owner,
                                            bool skips_leading_wildcards)
 {
-    return search_all(c, &(struct search){subject, is_other_owner, (void *)&owner}, skips_leading_wildcards);
+    return search_all(c, &(struct search){subject, differs_from_given_owner, (void *)&owner},
+                      skips_leading_wildcards);
 }
 
 struct each {
@@ -145,7 +147,8 @@ void subject_owners_each(const struct subject_owners *c, slice pattern,
     (void)search_all(c, &(struct search){pattern, pass_owner_to_callback, &(struct each){fn, ctx}}, false);
 }
 
-/* The subjects that begin with a wildcard come first, and the others are sorted by their first byte. */
+/* Tests only whether the first byte lies between those of the first and the last subject, which are sorted.
+ * Subjects that begin with a wildcard come first, and make the result true. */
 bool subject_owners_may_match(const struct subject_owners *c, slice literal)
 {
     return c->count > 0 &&

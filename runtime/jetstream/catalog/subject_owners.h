@@ -30,14 +30,14 @@ void subject_owners_remove(struct subject_owners *, const void *owner);
 /* Returns an owner other than `owner` whose subjects overlap these, or NULL. */
 const void *subject_owners_find_overlap(const struct subject_owners *,
                                         const struct codec_json_strings *subjects, const void *owner);
-/* Returns an owner of a subject that overlaps the pattern, or NULL. For a pattern with a literal first token,
- * it can skip the subjects that begin with a wildcard. */
+/* Returns the owner of any subject that overlaps the pattern, or NULL. `skips_leading_wildcards` ignores
+ * subjects that begin with a wildcard; it has an effect only if the pattern's first token is literal. */
 const void *subject_owners_find(const struct subject_owners *, slice pattern, bool skips_leading_wildcards);
 /* Calls `fn` for the owner of each subject that overlaps the valid pattern, in no order, and so possibly
  * several times for one owner. */
 void subject_owners_each(const struct subject_owners *, slice pattern,
                          void (*fn)(void *ctx, const void *owner), void *ctx);
-/* A quick test before subject_owners_find. It returns false only if no subject matches this literal one. */
+/* A quick test before subject_owners_find: if it returns false, no indexed subject matches `literal`. */
 bool subject_owners_may_match(const struct subject_owners *, slice literal);
 
 #endif

@@ -134,7 +134,7 @@ static const char *read_expire_after(slice value, struct consumer_settings *s)
     return NULL;
 }
 
-/* Takes the first duration off the list. Returns -1 if it is not valid. */
+/* Removes the first duration from the comma-separated list. Returns it in ns, or -1 if it is invalid. */
 static int64_t parse_next_duration(slice *list)
 {
     size_t from = 0, end = 0;
@@ -234,7 +234,7 @@ bool consumer_settings_read(const struct consumer_config *c, struct consumer_set
             ok = refuse(f, p, why);
         if (s != NULL && s->needs_order)
             needs_order = p;
-        /* "auto" and "never" need no dead-letter subject, so that an update can remove that subject. */
+        /* midge.expire_after may stay "auto" or "never" after an update has removed midge.dead_letter. */
         if (s != NULL && s->needs_dead_letter && !slice_eq_str(p->value, "auto") &&
             !slice_eq_str(p->value, "never"))
             needs_dead_letter = p;
@@ -278,7 +278,7 @@ void consumer_settings_put_pattern(const struct consumer_settings *s, struct cod
         codec_out_put(out, SLICE_LIT(".>"));
 }
 
-bool stream_is_bucket(const struct stream_config *s)
+bool stream_is_kv_or_object_store(const struct stream_config *s)
 {
     const enum stream_kind kind = stream_kind_of(s->name);
     return kind == STREAM_KIND_KV || kind == STREAM_KIND_OBJECTS;
@@ -286,7 +286,7 @@ bool stream_is_bucket(const struct stream_config *s)
 
 bool stream_max_age_awaits_dead_letters(const struct stream_config *s)
 {
-    return s->retention != RETENTION_LIMITS && !stream_is_bucket(s);
+    return s->retention != RETENTION_LIMITS && !stream_is_kv_or_object_store(s);
 }
 
 /* ---- settings of a stream ---- */
@@ -342,8 +342,8 @@ struct codec_json_map consumer_settings_from_stream(const struct consumer_config
                                           : (struct codec_json_map){0};
 }
 
-bool consumer_settings_differ_from_stream(const struct consumer_config *c, const struct codec_json_map *old,
-                                          const struct stream_config *s)
+bool consumer_overrides_stream_settings(const struct consumer_config *c, const struct codec_json_map *old,
+                                        const struct stream_config *s)
 {
     for (size_t i = 0; i < CONSUMER_SETTINGS && inherits_stream_settings(c, s); i++) {
         slice own = js_metadata_get(&c->metadata, settings[i].key),

@@ -26,10 +26,10 @@ struct consumer_settings {
     slice dead_letter;   /* empty: there is none */
     bool keyed;          /* `dead_letter` ends in CONSUMER_KEY_PLACEHOLDER */
     bool stop_key;       /* a dead letter holds its key until it is redriven or released */
-    /* The ns after which an undelivered message becomes a dead letter, one of the two values below, or 0 for
-     * the default. */
+    /* The age in ns at which an undelivered message becomes a dead letter, or one of the two constants below.
+     * 0 selects the default. */
     int64_t expire_after;
-    slice backoff; /* valid durations with commas between them, or empty */
+    slice backoff; /* a validated, comma-separated list of durations; or empty */
 };
 
 #define CONSUMER_EXPIRE_AUTO  (-1) /* an expire_after that follows the stream's max_age */
@@ -43,7 +43,7 @@ static inline slice consumer_settings_prefix(const struct consumer_settings *s)
     return slice_first(s->dead_letter,
                        s->dead_letter.len - (s->keyed ? sizeof CONSUMER_KEY_PLACEHOLDER - 1 : 0));
 }
-/* Returns the ns that a message waits after this many failed deliveries. `backoff` must not be empty. */
+/* Returns the redelivery delay in ns after this many failed deliveries. `backoff` must not be empty. */
 int64_t consumer_settings_backoff(const struct consumer_settings *, uint64_t deliveries);
 /* Appends the pattern that matches the subjects of all dead letters. */
 void consumer_settings_put_pattern(const struct consumer_settings *, struct codec_out *);
@@ -61,8 +61,8 @@ bool consumer_settings_named(const struct consumer_config *);
 bool consumer_needs_midge(const struct consumer_config *);
 
 /* Returns whether the stream is a key-value or object bucket, whose messages expire by design. */
-bool stream_is_bucket(const struct stream_config *);
-/* Returns whether the stream's max_age waits for the dead letters of its consumers (stream/jobs.h). */
+bool stream_is_kv_or_object_store(const struct stream_config *);
+/* Returns whether max_age keeps a message until its consumers have made it a dead letter (stream/jobs.h). */
 bool stream_max_age_awaits_dead_letters(const struct stream_config *);
 
 /* ---- settings that a stream's metadata holds for its consumers ---- */
@@ -72,17 +72,18 @@ bool stream_max_age_awaits_dead_letters(const struct stream_config *);
 enum { CONSUMER_SETTINGS = 7 };
 struct consumer_config consumer_settings_of_stream(const struct stream_config *,
                                                    struct codec_json_pair room[CONSUMER_SETTINGS]);
-/* Adds the stream's settings that the consumer does not name itself, if they apply to it: it is durable, has
- * the ack policy explicit, and is listed in the stream's midge.consumers if there is such a key. The metadata
- * then points to the returned array, which the caller frees. Returns NULL if none applies. */
+/* Copies the stream's consumer settings into the consumer's metadata, except those that it sets itself. The
+ * consumer must be durable, use explicit acks, and be listed in the stream's midge.consumers if that key
+ * exists. The metadata then points to the returned array, which the caller frees. Returns NULL if no setting
+ * applies. */
 struct codec_json_pair *consumer_settings_inherit(struct consumer_config *, const struct stream_config *);
-/* Returns the settings that the stream gives to this consumer. The caller provides their room. */
+/* Returns the settings that this consumer inherits from the stream. The result points into `room`. */
 struct codec_json_map consumer_settings_from_stream(const struct consumer_config *,
                                                     const struct stream_config *,
                                                     struct codec_json_pair room[CONSUMER_SETTINGS]);
-/* Returns whether the request `c` overrides a setting that the stream provides, with a value that the `old`
- * metadata lacks. Such a value survives later updates only with JS_PIN_KEY. */
-bool consumer_settings_differ_from_stream(const struct consumer_config *c, const struct codec_json_map *old,
-                                          const struct stream_config *);
+/* Returns whether the requested configuration `c` sets a value that differs from both the stream's setting
+ * and the consumer's `old` metadata. Later updates keep such an override only with JS_PIN_KEY. */
+bool consumer_overrides_stream_settings(const struct consumer_config *c, const struct codec_json_map *old,
+                                        const struct stream_config *);
 
 #endif

@@ -86,7 +86,7 @@ bool copy_header_lines(struct codec_out *out, enum copy_kind kind, slice lines,
     while (lines.len > 0) {
         const uint8_t *end = memchr(lines.ptr, '\n', lines.len);
         slice line = end == NULL ? lines : slice_first(lines, (size_t)(end - lines.ptr) + 1);
-        /* Text after a bare LF in a dropped line is dropped with it, except for the final empty line. */
+        /* A bare LF does not end a dropped header, so drop its continuation too, but keep the final CRLF. */
         is_dropping = (is_dropping && header_line_follows_bare_lf(block, line) && line.len > 2) ||
                       copy_action_for(kind, line, to) != COPY_KEEP;
         if (!is_dropping)

@@ -45,7 +45,7 @@ bool js_document_read(const struct codec_json_table *table, void *into, slice js
 }
 
 /* Returns the error from parsing an object that has only this member, or JS_OK. */
-static enum js_error check_json_member_parses(const struct codec_json_table *table, slice member)
+static enum js_error try_parse_json_member(const struct codec_json_table *table, slice member)
 {
     struct js_failure why = {0};
     SCOPED_OUT alone = js_out();
@@ -77,7 +77,7 @@ static bool copy_parsable_json_members(const struct codec_json_table *table, sli
     while ((event = codec_json_next(&parser, &key)) == CODEC_JSON_KEY &&
            codec_json_skip(&parser, codec_json_next(&parser, &token), &token, &value)) {
         const slice member = slice_make(key.text.ptr, (size_t)(value.ptr - key.text.ptr) + value.len);
-        const enum js_error error = check_json_member_parses(table, member);
+        const enum js_error error = try_parse_json_member(table, member);
         if (error == JS_ERR_INSUFFICIENT_RESOURCES)
             return js_fail(invalid, error);
         if (error == JS_OK) {

@@ -17,9 +17,9 @@
  * JS_ERR_INSUFFICIENT_RESOURCES. Success leaves the js_failure unchanged. */
 bool js_document_read(const struct codec_json_table *, void *into, slice json, bool strict,
                       struct js_failure *);
-/* Like js_document_read, for a document that a server has written, perhaps a newer one. Without `strict`, a
- * member with an unknown value or type is left out, like an unknown member. With it, the failure names that
- * member. A server must read the document strictly before it runs the stream or consumer. */
+/* Like js_document_read, for a document written by a server, possibly of a newer release. A JSON member with
+ * an unknown name, value or type is skipped, or with `strict` reported as a failure. A server must read the
+ * document with `strict` before it starts the stream or consumer. */
 bool js_document_read_stored(const struct codec_json_table *, void *into, slice json, bool strict,
                              struct js_failure *);
 /* Makes a deep copy, and does not free what *to held. On allocation failure it zeroes *to and returns

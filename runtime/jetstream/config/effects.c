@@ -24,9 +24,9 @@ static slice or_all(slice pattern)
     return pattern.len > 0 ? pattern : ALL;
 }
 
-/* The subject is `before` + `name` + `after`. `before` may end in a dot. */
-static bool emit_effect_on_joined_subject(const struct lister *l, struct effect e, slice before, slice name,
-                                          const char *after)
+/* Emits the effect for the subject `before`.`name` followed by `after`. `before` may end in a dot. */
+static bool emit_effect_for_joined_subject(const struct lister *l, struct effect e, slice before, slice name,
+                                           const char *after)
 {
     char text[EFFECT_SUBJECT_MAX];
     struct codec_out out = codec_out_on(text, sizeof text);
@@ -46,9 +46,9 @@ static bool has_text(slice token, const char *text)
     return memmem(token.ptr, token.len, text, strlen(text)) != NULL;
 }
 
-/* The effect's pattern covers every subject that the transform's destination can become. A reference or
- * function gives one token, except for those that split or slice (interest/transform.h). */
-static bool emit_effect_on_transform_dest(const struct lister *l, struct effect e, slice dest)
+/* Emits the effect with a pattern that covers every subject that the transform destination `dest` can yield.
+ * A placeholder becomes "*", or ">" if it splits or slices a token (interest/transform.h). */
+static bool emit_effect_for_transform_dest(const struct lister *l, struct effect e, slice dest)
 {
     char text[EFFECT_SUBJECT_MAX];
     struct codec_out out = codec_out_on(text, sizeof text);
@@ -75,11 +75,11 @@ static bool changes_subjects(const struct subject_mapping *m)
 static bool emit_transform_effect(const struct lister *l, const struct subject_mapping *m)
 {
     const struct effect e = {.kind = EFFECT_RENAME, .setting = "transform to", .from = or_all(m->src)};
-    return !changes_subjects(m) || emit_effect_on_transform_dest(l, e, m->dest);
+    return !changes_subjects(m) || emit_effect_for_transform_dest(l, e, m->dest);
 }
 
-/* Returns the republish setting as validation completes it. A republish from ">" to ">" gets the destination
- * of the transform, if that transform covers the stream's only subject. */
+/* Returns the republish mapping as it will be after validation. If a transform covers the stream's only
+ * subject, validation replaces both sides of a mapping from ">" to ">" with the transform's destination. */
 static struct subject_mapping effective_republish_mapping(const struct stream_config *c)
 {
     const struct subject_mapping r = {or_all(c->republish.src), c->republish.dest};
@@ -89,8 +89,7 @@ static struct subject_mapping effective_republish_mapping(const struct stream_co
     return is_implicit ? (struct subject_mapping){c->subject_transform.dest, c->subject_transform.dest} : r;
 }
 
-static bool emit_subject_capture_effect(const struct lister *l, const struct stream_config *c,
-                                        struct effect e)
+static bool emit_capture_effect(const struct lister *l, const struct stream_config *c, struct effect e)
 {
     e.is_renamed = c->has_subject_transform && changes_subjects(&c->subject_transform) &&
                    codec_subject_subset(e.subject, or_all(c->subject_transform.src));
@@ -99,12 +98,12 @@ static bool emit_subject_capture_effect(const struct lister *l, const struct str
 
 /* ---- mirrors and sources ---- */
 
-static bool emit_origin_read_effects(const struct lister *l, const struct stream_config *c,
-                                     const struct stream_source *o)
+static bool emit_read_effects(const struct lister *l, const struct stream_config *c,
+                              const struct stream_source *o)
 {
     const struct subject_mapping *transforms = o->subject_transforms.items;
     struct effect e = {.kind = EFFECT_READ, .setting = "origin", .origin = o, .is_mirror = o == &c->mirror};
-    /* An existing consumer has its own filters, so those of the mirror or source do not count. */
+    /* A mirror or source that names an existing consumer gets whatever that consumer's filters allow. */
     e.subject = o->has_consumer ? ALL : or_all(o->filter_subject);
     bool more = (o->subject_transforms.count > 0 && !o->has_consumer) || list(l, e);
     for (size_t i = 0; more && i < o->subject_transforms.count; i++) {
@@ -125,20 +124,21 @@ static bool emit_origin_effects(const struct lister *l, const struct stream_conf
                                   .subject = o->consumer.deliver_subject,
                                   .origin = o};
     return (o->external.api.len == 0 ||
-            emit_effect_on_joined_subject(l, call, o->external.api, SLICE_EMPTY, ".CONSUMER.>")) &&
+            emit_effect_for_joined_subject(l, call, o->external.api, SLICE_EMPTY, ".CONSUMER.>")) &&
            (o->external.deliver.len == 0 ||
-            emit_effect_on_joined_subject(l, deliver, o->external.deliver, SLICE_EMPTY, ".>")) &&
-           emit_origin_read_effects(l, c, o) && (listen.subject.len == 0 || list(l, listen));
+            emit_effect_for_joined_subject(l, deliver, o->external.deliver, SLICE_EMPTY, ".>")) &&
+           emit_read_effects(l, c, o) && (listen.subject.len == 0 || list(l, listen));
 }
 
-/* Validation makes a local mirror inherit its origin's allow_direct. */
+/* A mirror without `external` gets EFFECT_ANSWER even if mirror_direct is off, because it may inherit the
+ * origin's allow_direct and then serve the origin's direct gets. */
 static bool emit_mirror_effects(const struct lister *l, const struct stream_config *c)
 {
     const struct effect answer = {
         .kind = EFFECT_ANSWER, .setting = "mirror_direct for", .origin = &c->mirror, .is_mirror = true};
     return emit_origin_effects(l, c, &c->mirror) &&
            ((c->mirror.has_external && !c->mirror_direct) ||
-            emit_effect_on_joined_subject(l, answer, SLICE_LIT("$JS.API.DIRECT.GET"), c->mirror.name, ".>"));
+            emit_effect_for_joined_subject(l, answer, SLICE_LIT("$JS.API.DIRECT.GET"), c->mirror.name, ".>"));
 }
 
 /* ---- streams and consumers ---- */
@@ -165,10 +165,10 @@ static bool emit_republish_and_transform_effects(const struct lister *l, const s
 {
     const struct subject_mapping republish = effective_republish_mapping(c);
     const struct effect publish = {.kind = EFFECT_PUBLISH, .setting = "republish", .from = republish.src};
-    /* MQTT publishes whatever its streams hold, so anything that feeds one of them reaches every topic. */
+    /* Sessions get what an MQTT stream stores. So a mirror, source or transform can publish on any topic. */
     const bool feeds_mqtt =
         stream_kind_is_mqtt(stream_kind_of(c->name)) && (has_origins || c->has_subject_transform);
-    return (!stream_config_republishes(c) || emit_effect_on_transform_dest(l, publish, republish.dest)) &&
+    return (!stream_config_republishes(c) || emit_effect_for_transform_dest(l, publish, republish.dest)) &&
            (!c->has_subject_transform || emit_transform_effect(l, &c->subject_transform)) &&
            (!feeds_mqtt ||
             list(l, (struct effect){.kind = EFFECT_PUBLISH, .setting = "MQTT topics", .subject = ALL}));
@@ -179,12 +179,12 @@ bool stream_for_each_effect(const struct stream_config *c, effect_fn fn, void *c
     const struct lister l = {fn, ctx};
     const bool has_origins = c->has_mirror || c->sources.count > 0;
     struct effect capture = {.kind = EFFECT_CAPTURE, .setting = "stream subject", .subject = c->name};
-    bool more = emit_republish_and_transform_effects(&l, c, has_origins) &&
-                (has_origins || c->subjects.count > 0 || c->name.len == 0 ||
-                 emit_subject_capture_effect(&l, c, capture));
+    bool more =
+        emit_republish_and_transform_effects(&l, c, has_origins) &&
+        (has_origins || c->subjects.count > 0 || c->name.len == 0 || emit_capture_effect(&l, c, capture));
     for (size_t i = 0; more && i < c->subjects.count; i++) {
         capture.subject = c->subjects.items[i];
-        more = emit_subject_capture_effect(&l, c, capture);
+        more = emit_capture_effect(&l, c, capture);
     }
     for (size_t i = 0; more && i < c->sources.count; i++)
         more = emit_origin_effects(&l, c, stream_config_source(c, i));
@@ -216,7 +216,7 @@ static bool is_same_origin(const struct stream_source *a, const struct stream_so
            slice_eq(a->consumer.deliver_subject, b->consumer.deliver_subject);
 }
 
-/* A changed destination is a new effect even within the same pattern, because messages get other subjects. */
+/* Effects with different `to` fields never include each other, because they map to different subjects. */
 bool effect_includes(const struct effect *wide, const struct effect *narrow)
 {
     const bool is_input = wide->kind == EFFECT_CAPTURE || wide->kind == EFFECT_READ;
@@ -254,7 +254,7 @@ bool stream_effects_equal(const struct stream_config *a, const struct stream_con
            slice_eq(codec_out_slice(&x), codec_out_slice(&y));
 }
 
-static bool differs_from_wanted_effect(void *wanted, const struct effect *e)
+static bool is_not_the_wanted_effect(void *wanted, const struct effect *e)
 {
     const struct effect *w = wanted;
     return e->kind != w->kind || !codec_subject_matches(e->subject, w->subject);
@@ -262,12 +262,12 @@ static bool differs_from_wanted_effect(void *wanted, const struct effect *e)
 
 bool stream_has_effect(const struct stream_config *c, enum effect_kind kind, slice subject)
 {
-    return !stream_for_each_effect(c, differs_from_wanted_effect,
+    return !stream_for_each_effect(c, is_not_the_wanted_effect,
                                    &(struct effect){.kind = kind, .subject = subject});
 }
 
 bool consumer_has_effect(const struct consumer_config *c, enum effect_kind kind, slice subject)
 {
-    return !consumer_for_each_effect(c, differs_from_wanted_effect,
+    return !consumer_for_each_effect(c, is_not_the_wanted_effect,
                                      &(struct effect){.kind = kind, .subject = subject});
 }

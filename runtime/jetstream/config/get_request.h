@@ -1,5 +1,4 @@
-/* get_request.h: the body of a direct get and of STREAM.MSG.GET. Each endpoint checks which fields it allows.
- */
+/* get_request.h: the body of a direct get or STREAM.MSG.GET. Each handler checks which fields it allows. */
 #ifndef JETSTREAM_CONFIG_GET_REQUEST_H
 #define JETSTREAM_CONFIG_GET_REQUEST_H
 

@@ -50,8 +50,8 @@ static slice digit(int level)
 
 /* Merges the sorted pairs `own` into the sorted map, replacing entries with the same keys. Returns the new
  * array, which the caller frees. */
-static struct codec_json_pair *merge(struct codec_json_map *map, const struct codec_json_pair *own,
-                                     size_t count)
+static struct codec_json_pair *merge_sorted_pairs(struct codec_json_map *map,
+                                                  const struct codec_json_pair *own, size_t count)
 {
     struct codec_json_pair *merged = must_calloc(map->count + count + 1, sizeof(*merged));
     size_t n = 0, next = 0;
@@ -81,7 +81,7 @@ static void drop(struct codec_json_map *map, slice key)
 struct codec_json_pair *js_metadata_for_storage(struct codec_json_map *map, int level)
 {
     const struct codec_json_pair own = {KEY_REQUIRED, digit(level)};
-    struct codec_json_pair *merged = merge(map, &own, 1);
+    struct codec_json_pair *merged = merge_sorted_pairs(map, &own, 1);
     drop(map, KEY_LEVEL);
     drop(map, KEY_VERSION);
     return merged;
@@ -90,17 +90,19 @@ struct codec_json_pair *js_metadata_for_storage(struct codec_json_map *map, int 
 struct codec_json_pair *js_metadata_for_reply(struct codec_json_map *map, slice version)
 {
     const struct codec_json_pair own[] = {{KEY_LEVEL, digit(JS_API_LEVEL)}, {KEY_VERSION, version}};
-    return merge(map, own, 2);
+    return merge_sorted_pairs(map, own, 2);
 }
 
 struct codec_json_pair *js_metadata_mark_counted(struct codec_json_map *map)
 {
-    return merge(map, &(struct codec_json_pair){SLICE_LIT(JS_COUNTED_KEY), SLICE_LIT("true")}, 1);
+    return merge_sorted_pairs(map, &(struct codec_json_pair){SLICE_LIT(JS_COUNTED_KEY), SLICE_LIT("true")},
+                              1);
 }
 
-struct codec_json_pair *js_metadata_add_granted_key(struct codec_json_map *map)
+struct codec_json_pair *js_metadata_mark_made_with_grants(struct codec_json_map *map)
 {
-    return merge(map, &(struct codec_json_pair){SLICE_LIT(JS_GRANTED_KEY), SLICE_LIT("true")}, 1);
+    return merge_sorted_pairs(map, &(struct codec_json_pair){SLICE_LIT(JS_GRANTED_KEY), SLICE_LIT("true")},
+                              1);
 }
 
 slice js_metadata_get(const struct codec_json_map *map, const char *key)
@@ -154,8 +156,9 @@ const struct codec_json_pair *js_metadata_next_omitted(const struct codec_json_m
     return NULL;
 }
 
-/* Returns whether a key of `old` is kept although the update omits it. The key of an ongoing recovery from a
- * tier is always kept, because an application's update must not end that recovery. */
+/* Returns whether a key of `old` is kept although the update omits it. A stream with midge.pin "true" keeps
+ * its tier recovery and read-only keys unless the update sets "false", so that an application cannot end a
+ * recovery. */
 static bool key_survives_update(const struct codec_json_map *request, const struct codec_json_map *old,
                                 slice key)
 {
@@ -166,9 +169,9 @@ static bool key_survives_update(const struct codec_json_map *request, const stru
            (js_metadata_is_setting(key) || slice_eq_str(key, JS_PIN_KEY));
 }
 
-struct codec_json_pair *js_metadata_keep_settings(struct codec_json_map *map,
-                                                  const struct codec_json_map *old,
-                                                  const struct codec_json_map *offered)
+struct codec_json_pair *js_metadata_keep_omitted_settings(struct codec_json_map *map,
+                                                          const struct codec_json_map *old,
+                                                          const struct codec_json_map *offered)
 {
     size_t at = 0, count = 0;
     bool is_pinned = slice_eq_str(js_metadata_get(old, JS_PIN_KEY), "true");
@@ -177,7 +180,7 @@ struct codec_json_pair *js_metadata_keep_settings(struct codec_json_map *map,
         if (key_survives_update(map, old, p->key) && (is_pinned || !has_key(offered, p->key)))
             kept[count++] = *p;
     }
-    struct codec_json_pair *merged = merge(map, kept, count);
+    struct codec_json_pair *merged = merge_sorted_pairs(map, kept, count);
     free(kept);
     count = 0;
     for (size_t i = 0; i < map->count; i++) {
@@ -190,7 +193,7 @@ struct codec_json_pair *js_metadata_keep_settings(struct codec_json_map *map,
 
 struct codec_json_pair *js_metadata_set_pin_key(struct codec_json_map *map)
 {
-    return merge(map, &(struct codec_json_pair){SLICE_LIT(JS_PIN_KEY), SLICE_LIT("true")}, 1);
+    return merge_sorted_pairs(map, &(struct codec_json_pair){SLICE_LIT(JS_PIN_KEY), SLICE_LIT("true")}, 1);
 }
 
 bool js_metadata_silence_is_valid(const struct codec_json_map *map)

@@ -18,8 +18,8 @@ slice js_metadata_required(const struct codec_json_map *);
 /* Returns true if _nats.req.level is absent, or a number up to JS_API_LEVEL. */
 bool js_metadata_supported(const struct codec_json_map *);
 
-/* Changes *map for storing: sets _nats.req.level to `level`, a single digit, and removes the other two keys.
- * *map then points to the returned array, which the caller frees, and to the old strings. */
+/* Changes *map for storing: sets _nats.req.level to `level`, a single digit, and removes _nats.ver and
+ * _nats.level. *map then points to the returned array, which the caller frees, and to the old strings. */
 struct codec_json_pair *js_metadata_for_storage(struct codec_json_map *map, int level);
 
 /* Changes *map for a reply: sets _nats.ver to `version`, and _nats.level. The result is as for
@@ -34,11 +34,11 @@ struct codec_json_pair *js_metadata_mark_counted(struct codec_json_map *map);
 
 /* Marks a consumer that a user with grants has created or last updated (account/grants.h). */
 #define JS_GRANTED_KEY "_nats.granted"
-/* Adds JS_GRANTED_KEY to the map. The result is as for js_metadata_for_storage. */
-struct codec_json_pair *js_metadata_add_granted_key(struct codec_json_map *map);
+/* Adds JS_GRANTED_KEY to the map, which then points to the returned array. The caller frees that. */
+struct codec_json_pair *js_metadata_mark_made_with_grants(struct codec_json_map *map);
 
-/* An update that includes this key removes the settings that it omits. If the stored value is "false", every
- * update does. If it is "true", a consumer's settings do not follow those of its stream. */
+/* An update keeps the midge.* settings that it omits, unless the update sets this key, or the key is stored
+ * as "false". With "true", a consumer also keeps its own values of settings that its stream offers. */
 #define JS_PIN_KEY "midge.pin"
 /* Returns a hash of the midge.* keys and their values, which is the same in every release. */
 uint64_t js_metadata_settings_digest(const struct codec_json_map *);
@@ -48,12 +48,12 @@ bool js_metadata_pin_is_valid(const struct codec_json_map *);
  */
 bool js_metadata_silence_is_valid(const struct codec_json_map *);
 #define JS_SILENCE_RULE "must list problems that can be silenced, as in \"consumer_unread,stream_full\""
-/* Adds the settings of `old` that the request's `map` omits, and removes the midge.* keys with an empty
- * value. Keys in `offered`, which the stream provides, are not copied unless `old` is pinned. The result is
- * as for js_metadata_for_storage, and also points into `old`. */
-struct codec_json_pair *js_metadata_keep_settings(struct codec_json_map *map,
-                                                  const struct codec_json_map *old,
-                                                  const struct codec_json_map *offered);
+/* Copies into the request's `map` the settings of `old` that it omits, and removes empty midge.* keys. A key
+ * that is also in `offered`, the settings that a consumer inherits from its stream, is copied only if `old`
+ * has JS_PIN_KEY "true". The result is as for js_metadata_for_storage, and also points into `old`. */
+struct codec_json_pair *js_metadata_keep_omitted_settings(struct codec_json_map *map,
+                                                          const struct codec_json_map *old,
+                                                          const struct codec_json_map *offered);
 /* Sets JS_PIN_KEY to "true". The result is as for js_metadata_for_storage. */
 struct codec_json_pair *js_metadata_set_pin_key(struct codec_json_map *map);
 /* Returns whether the key is a lasting setting, and not the pin or a command such as midge.tier.recover. */

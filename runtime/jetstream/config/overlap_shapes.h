@@ -11,9 +11,9 @@
 
 #define OVERLAP_SHAPES_MAX 16
 
-/* Returns a flag for each subject, which is false only if the relation holds with no other subject. The
- * caller frees the array. Returns NULL for more than OVERLAP_SHAPES_MAX wildcard layouts, and if a subject is
- * invalid or has more than 32 tokens. */
+/* Returns an array, which the caller frees, with one flag per subject. A false flag proves that the subject
+ * has the given relation to no other. Returns NULL if there are more than OVERLAP_SHAPES_MAX wildcard
+ * layouts, or if a subject is invalid or has more than 32 tokens. */
 bool *overlap_suspects(const slice *subjects, size_t count, subject_relation);
 
 #endif

@@ -11,19 +11,19 @@
 /* The metadata of the real consumer repeats its start sequence under this key, unless the mirror or source
  * has that message already and reads it again as a check. */
 #define UNREAD_FROM_KEY "_nats.unread_from"
-/* The metadata key by which a mirror or source moves the start of its durable consumer, which an update
- * cannot change. The value is a sequence, or "t" and a time in ns. */
+/* A mirror or source sets this metadata key to restart its durable consumer elsewhere, because an update
+ * cannot change a consumer's start. The value is a sequence, or "t" followed by a time in ns. */
 #define RESTART_KEY "_nats.restart_at"
-/* A sourcing stream sets this key on its consumer when it sees that the origin was rolled back without a
- * restart of the origin's server (stream/runs.h). */
+/* A sourcing stream sends its origin a rollback marker (stream/runs.h) under this key of its consumer. It
+ * does so when it sees that the origin was rolled back without a restart of the origin's server. */
 #define MARK_KEY "_nats.mark"
 /* A mirror that has stopped sets this key on its probe consumer, so that the origin stops waiting for it. */
 #define STOPPED_KEY "_nats.stopped"
 /* The identity of the mirror or sourcing stream that has requested the consumer (source/rival.c). */
 #define OWNER_KEY "_nats.owner"
 
-/* A heartbeat to a mirror that has been sent every message describes the origin in this header: its first
- * sequence, its numbers of messages and subjects, and its max_msgs_per_subject or 0. */
+/* Once a mirror has been sent every message, heartbeats describe the origin in this header: its first
+ * sequence, its message count, its subject count, and its max_msgs_per_subject or 0. */
 #define CONTENTS_HEADER "Midge-Stream-Contents"
 
 static inline bool consumer_is_probe(const struct consumer_config *c)

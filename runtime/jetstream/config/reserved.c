@@ -9,7 +9,7 @@ bool js_token_is_reserved(slice token)
 }
 
 /* Returns the token at `index` of a subject that begins with "$JS.", and otherwise an empty slice. */
-static slice jetstream_token(slice subject, int index)
+static slice get_js_subject_token(slice subject, int index)
 {
     slice token = SLICE_EMPTY;
     bool found = slice_starts(subject, SLICE_LIT("$JS."));
@@ -21,11 +21,11 @@ static slice jetstream_token(slice subject, int index)
 bool js_subject_is_internal(slice subject)
 {
     return slice_starts(subject, SLICE_LIT("_R_.")) || slice_starts(subject, SLICE_LIT("_GR_.")) ||
-           slice_starts(subject, SLICE_LIT("$GR.")) || js_token_is_reserved(jetstream_token(subject, 1));
+           slice_starts(subject, SLICE_LIT("$GR.")) || js_token_is_reserved(get_js_subject_token(subject, 1));
 }
 
 bool js_subject_is_reserved(slice subject)
 {
-    return js_subject_is_internal(subject) || slice_eq_str(jetstream_token(subject, 1), "API") ||
-           slice_eq_str(jetstream_token(subject, 2), "API");
+    return js_subject_is_internal(subject) || slice_eq_str(get_js_subject_token(subject, 1), "API") ||
+           slice_eq_str(get_js_subject_token(subject, 2), "API");
 }

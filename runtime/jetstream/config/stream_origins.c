@@ -199,9 +199,9 @@ static int by_origin(const void *a, const void *b)
     return c != 0 ? c : (x > y) - (x < y);
 }
 
-/* Returns the first source that duplicates an earlier one, or with `consumers` one that names the same
- * consumer. Returns the array's end if there is none. */
-static const struct stream_source *first_duplicate(const struct stream_config *c, bool consumers)
+/* Returns the first source that duplicates an earlier one, or the array's end. With `consumers`, two sources
+ * are duplicates if they name the same existing consumer. */
+static const struct stream_source *first_duplicate_source(const struct stream_config *c, bool consumers)
 {
     const struct stream_source *all = c->sources.items, *first = all + c->sources.count;
     const struct stream_source **sorted = must_calloc(c->sources.count, sizeof(*sorted));
@@ -245,7 +245,8 @@ bool check_sources(struct stream_check *k)
         return true;
     if (c->allow_msg_schedules)
         return js_fail(k->failure, JS_ERR_SOURCE_WITH_MSG_SCHEDULES);
-    const struct stream_source *same = first_duplicate(c, false), *same_consumer = first_duplicate(c, true);
+    const struct stream_source *same = first_duplicate_source(c, false),
+                               *same_consumer = first_duplicate_source(c, true);
     for (size_t i = 0; i < c->sources.count; i++) {
         const struct stream_source *s = stream_config_source(c, i);
         if (!js_name_is_valid(s->name))
@@ -266,8 +267,8 @@ bool check_sources(struct stream_check *k)
 
 /* --------------------------------------------------------------------- other accounts and domains */
 
-/* Returns whether the origin's `subject` would capture the messages that the origin delivers under this
- * prefix. Only a subject that ends in ">" can match itself with a prefix added. */
+/* Returns whether the origin, which listens on `subject`, would store its own deliveries on PREFIX.SUBJECT.
+ * Only a pattern that ends in ">" can match subjects of two different lengths. */
 static bool captures_own_deliveries(slice prefix, slice subject)
 {
     if (subject.ptr[subject.len - 1] != '>')
@@ -374,8 +375,7 @@ static bool lets_through(const struct stream_config *c, const struct stream_sour
     return s->filter_subject.len == 0;
 }
 
-/* Queues the origins of one stream. Returns true if one of them has been examined before and so closes a
- * cycle. */
+/* Queues the stream's local origins for the search. Returns true if a visited origin closes a cycle. */
 static bool closes_cycle(struct stream_check *k, struct walk *w, const struct stream_config *c)
 {
     const struct stream_source *s;

@@ -67,7 +67,7 @@ bool stream_config_check_update(const struct stream_config *old, struct stream_c
         why = forbidden_feature(old, next);
     if (why != NULL)
         return js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "%s", why);
-    /* The Go server would purge the messages below a raised first_seq. */
+    /* Ignore a raised first_seq, because the Go server would purge the messages below it. */
     if (next->first_seq > old->first_seq)
         next->first_seq = old->first_seq;
     if (next->sealed) {

@@ -26,7 +26,7 @@ bool stream_wants_tier(const struct stream_config *);
 /* Returns the bytes that the stream reserves on each of its servers: max_bytes, or what a tier leaves of
  * them. */
 int64_t stream_reserved_bytes(const struct stream_config *);
-/* Returns whether the stream has a tier that evicts messages, and sets *compresses if so. */
+/* Returns whether the stream drops local copies of tiered messages. Sets *compresses if it has a tier. */
 bool stream_evicts_to_tier(const struct stream_config *, bool *compresses);
 
 #endif

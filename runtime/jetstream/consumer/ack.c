@@ -120,9 +120,9 @@ static bool is_ignored(const struct consumer *c, const struct codec_ack_reply *t
            is_outdated(c, to);
 }
 
-/* Turns the message into a dead letter if this NAK ends its last delivery, with the text of the NAK's
- * Midge-Reason header. Returns whether it has done so. */
-static bool dead_letter_on_last_nak(struct consumer *c, uint64_t seq, slice hdr, int64_t now)
+/* If the NAK has a Midge-Reason header and the message has no deliveries left, makes the message a dead
+ * letter with that reason and returns true. */
+static bool dead_letter_if_last_nak_has_reason(struct consumer *c, uint64_t seq, slice hdr, int64_t now)
 {
     slice reason;
     if (c->settings.dead_letter.len == 0 || !codec_headers_get(hdr, SLICE_LIT("Midge-Reason"), &reason) ||
@@ -141,7 +141,7 @@ static void handle_nak(struct consumer *c, const struct codec_ack_reply *to, sli
         return;
     advise_nak(c, to->consumer_seq, to->stream_seq, to->delivered, now);
     if (drop_pending_message_if_removed(c, to->stream_seq, now) ||
-        dead_letter_on_last_nak(c, to->stream_seq, hdr, now))
+        dead_letter_if_last_nak_has_reason(c, to->stream_seq, hdr, now))
         return;
     if (!codec_ack_delay(rest, &wait))
         consumer_log(c, 2, "bad NAK delay value: \"%.*s\"", (int)(rest.len < 128 ? rest.len : 128),
@@ -190,7 +190,7 @@ static void answer_ack(const struct consumer *c, slice reply)
         c->sink->answer(c->ctx, reply, SLICE_EMPTY, SLICE_EMPTY);
 }
 
-void confirm_ack(const struct consumer *c, slice reply, uint64_t seq)
+void send_ack_confirmation(const struct consumer *c, slice reply, uint64_t seq)
 {
     if (reply.len > 0 && keeps_interest(c) && c->sink->confirm != NULL)
         c->sink->confirm(c->ctx, reply, seq);
@@ -208,7 +208,7 @@ static void handle_plain_ack(struct consumer *c, const struct codec_ack_reply *t
     if (is_late)
         redriven_note_late_ack(c, to->stream_seq, to->timestamp, now);
     if (letter == 0 || reply.len == 0 || !redriven_delay_ack_reply(c, letter, to->stream_seq, reply))
-        confirm_ack(c, reply, to->stream_seq);
+        send_ack_confirmation(c, reply, to->stream_seq);
 }
 
 static bool handle_term(struct consumer *c, const struct codec_ack_reply *to, slice reason, int64_t now)
@@ -216,7 +216,7 @@ static bool handle_term(struct consumer *c, const struct codec_ack_reply *to, sl
     if (mark_of(c, to->stream_seq) == CONSUMER_EXHAUSTED)
         return true; /* The message's dead letter is already in flight. */
     (void)drop_pending_message_if_removed(c, to->stream_seq, now);
-    /* A redriven message that has left the stream counts as failed again, so its dead letter stays. */
+    /* If the stream has removed a redriven message, keep its old dead letter: no new one can be made. */
     if (remarked(c, REMARK_KEPT)->count > 0 && seqmap_get(&state_of(c)->pending, to->stream_seq) == NULL &&
         to->stream_seq < c->next)
         redriven_removed(c, to->stream_seq, false, now);
@@ -250,7 +250,7 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
         return;
     case CODEC_ACK_TERM:
         if (handle_term(c, &to, ack.rest, now))
-            confirm_ack(c, r->reply, to.stream_seq);
+            send_ack_confirmation(c, r->reply, to.stream_seq);
         advise_terminated(c, to.consumer_seq, to.stream_seq, to.delivered, ack.rest, now);
         return;
     case CODEC_ACK_NAK:

@@ -148,7 +148,7 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
     if (c->config.rate_limit_bps != old.rate_limit_bps)
         reset_pace(c, now);
     if (c->config.inactive_threshold != old.inactive_threshold)
-        set_inactive_after(c, now);
+        start_inactivity_timer(c, now);
     if (paused_until(c) != pause)
         start_pause(c, now);
     if (is_pinned(c) && c->config.priority_policy != PRIORITY_PINNED_CLIENT)
@@ -217,12 +217,12 @@ bool start_again(struct consumer *c, uint64_t at, uint64_t lasts_through, int64_
 {
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = at, .count = lasts_through};
     bool written = decide(c, &e, now); /* The state in memory is reset even if its write fails. */
-    /* A sourcing consumer can be reset to before its opt_start_seq; see stored_cursor. */
+    /* Without this remark, stored_cursor takes position 1 for a lost state and skips to opt_start_seq. */
     if (c->config.sourcing && at == 1 && c->config.opt_start_seq > 1)
         written &= remark(c, (struct remark){.kind = REMARK_PASSED, .key = REMARK_ONLY, .a = at}, now);
     c->next = at;
     members_free(c);
-    workers_reset(c);
+    workers_forget_deliveries(c);
     c->missed.through = c->oldest.seq = 0;
     redriven_reset(c);
     (void)lasts_load(c, state_of(c)->lasts_through); /* If the load fails, find_next reports the failure. */
@@ -241,8 +241,9 @@ bool start_again(struct consumer *c, uint64_t at, uint64_t lasts_through, int64_
     return written;
 }
 
-/* Leaves out the messages removed since. Returns the last sequence covered, or 0 if there is no list. */
-static uint64_t relist_last_per_subject(struct consumer *c, int64_t now)
+/* For deliver policy last_per_subject, clears the marks on messages that were not their subject's last at the
+ * start (REMARK_NOT_LAST), and returns the stream's last sequence. Returns 0 for other policies. */
+static uint64_t clear_last_per_subject_skips(struct consumer *c, int64_t now)
 {
     struct store_state st;
     const struct seqmap_entry *e;
@@ -270,7 +271,7 @@ static bool reset_consumer_to_sequence(struct consumer *c, uint64_t seq, int64_t
                  remark_on(c, REMARK_RESET, REMARK_ONLY).b != 0;
     undo_note_start(c, *at, seq == 0);
     bool written = remark(c, (struct remark){.kind = REMARK_LOST, .key = REMARK_ONLY}, now);
-    written &= start_again(c, *at, relist_last_per_subject(c, now), now);
+    written &= start_again(c, *at, clear_last_per_subject_skips(c, now), now);
     if (seq > c->stream->visible + 1)
         written &= remark(c, (struct remark){.kind = REMARK_RESET, .key = REMARK_ONLY, .a = seq}, now);
     /* A mirror or source that attaches resets its consumer, which may supersede a direct one. */
@@ -284,8 +285,8 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
     return (seq == 0 || may_start_at(c, seq, f)) && reset_consumer_to_sequence(c, seq, now, at, f);
 }
 
-/* Sets *seq to the start that RESTART_KEY names, or to 0 if there is none. */
-static enum store_rc read_requested_restart_sequence(const struct consumer *c, uint64_t *seq)
+/* Sets *seq to the start sequence that the consumer's metadata requests in RESTART_KEY, or to 0 if none. */
+static enum store_rc read_start_seq_from_metadata(const struct consumer *c, uint64_t *seq)
 {
     char text[24] = "";
     slice value = js_metadata_get(&c->config.metadata, RESTART_KEY);
@@ -296,9 +297,10 @@ static enum store_rc read_requested_restart_sequence(const struct consumer *c, u
                           : STORE_OK;
 }
 
-/* A mirror may restart anywhere. A source may only go back to before its configured start, and in an interest
- * stream only if it has not advanced, since messages that it has copied may still be stored. */
-static bool may_sourcing_consumer_restart_at(const struct consumer *c, uint64_t seq)
+/* Returns whether a reconnecting mirror or source may reset its consumer to `seq`. A mirror always may. A
+ * source may only rewind it to before the configured start. Unless this stream is a work queue, the consumer
+ * must not have delivered anything yet, or messages would be sent twice. */
+static bool may_move_source_consumer_to(const struct consumer *c, uint64_t seq)
 {
     const struct consumer_config *k = &c->config;
     if (js_metadata_get(&k->metadata, "_nats.mirror.stream").len > 0)
@@ -311,12 +313,12 @@ static bool may_sourcing_consumer_restart_at(const struct consumer *c, uint64_t 
 bool consumer_reset_for_source_reconnect(struct consumer *c, int64_t now, struct js_failure *f)
 {
     uint64_t seq;
-    enum store_rc rc = read_requested_restart_sequence(c, &seq);
+    enum store_rc rc = read_start_seq_from_metadata(c, &seq);
     if (rc != STORE_OK)
         return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "%s",
                             store_rc_text(rc == STORE_AGAIN ? STORE_UNAVAILABLE : rc));
     c->was_attached = true;
-    c->attached_epoch = stream_epoch_fingerprint(c);
-    return reset_consumer_to_sequence(c, seq > 0 && may_sourcing_consumer_restart_at(c, seq) ? seq : 0, now,
-                                      &seq, f);
+    c->attached_epoch = stream_raft_history_fingerprint(c);
+    return reset_consumer_to_sequence(c, seq > 0 && may_move_source_consumer_to(c, seq) ? seq : 0, now, &seq,
+                                      f);
 }

@@ -33,8 +33,8 @@ void consumer_log(const struct consumer *c, int level, const char *fmt, ...)
 
 /* ---- the timer ---- */
 
-/* A deadline that moves later is not reported to the owner. The turn that then comes too early finds nothing
- * to do and requests the right time. */
+/* A postponed deadline is not reported to the owner. consumer_run is then called early, finds nothing to do,
+ * and requests the new time. */
 void set_timer(struct consumer *c, enum timer which, int64_t at)
 {
     c->timers[which] = at;
@@ -211,9 +211,9 @@ static int64_t jitter(const struct consumer *c, int64_t from, int64_t range)
     return from + (int64_t)(r % (uint64_t)range);
 }
 
-/* The timeout gets a random extension, so that many consumers do not expire at once. Only a push consumer
- * whose threshold is not the default gets the exact value. */
-void set_inactive_after(struct consumer *c, int64_t now)
+/* Starts the inactivity timeout, with jitter so that consumers do not all expire at once. A push consumer
+ * gets no jitter, unless it is ephemeral and has the default threshold. */
+void start_inactivity_timer(struct consumer *c, int64_t now)
 {
     struct consumer_config *config = &c->config;
     const bool ephemeral = config->durable_name.len == 0;
@@ -367,7 +367,7 @@ static void resume_from_state(struct consumer *c, int64_t now)
 {
     consumer_adopt_times(c->store, wall_of(c, now));
     c->next = stored_cursor(c);
-    missed_count_expired_while_leaderless(c, now);
+    missed_add_expired_while_leaderless(c, now);
     if (awaits_reset(c))
         consumer_log(c, 2, "delivers nothing: %s", LOST_STATE_TEXT);
     requeue_early(c);
@@ -409,7 +409,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     c->config = o->config;
     c->created = o->created;
     c->stamp_offset = o->stream->wall_offset;
-    c->attached_epoch = stream_epoch_fingerprint(c);
+    c->attached_epoch = stream_raft_history_fingerprint(c);
     c->name_len = o->name.len;
     memcpy(c->name, slice_ptr(o->name), o->name.len);
     c->wake_requested = RUNNING;
@@ -439,7 +439,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     if (!consumer_store_is_saved(c->store))
         flush_soon(c, now);
     c->begun = state_of(c)->delivered;
-    set_inactive_after(c, now);
+    start_inactivity_timer(c, now);
     reset_pace(c, now);
     if (consumer_paused(c, now))
         set_timer(c, TIMER_PAUSE, monotonic_of(c->stream, paused_until(c)));

@@ -43,7 +43,7 @@ struct consumer_entry;
 
 /* ---- the stream ---- */
 
-/* Is called with a redriven message and the one consumer that it is for. Returns false to stop. */
+/* Receives a redriven message and the name of the consumer that it is addressed to. Returns false to stop. */
 typedef bool consumer_copy_fn(void *ctx, uint64_t seq, slice consumer, slice subject);
 
 /* What consumers see of their stream. All consumers of a stream borrow the same struct. The owner keeps it
@@ -67,8 +67,8 @@ struct consumer_stream {
     /* Reports to all consumers the removals that the owner has queued. A consumer calls it before it counts
      * or delivers. NULL: the owner reports each removal at once. */
     void (*report_removals)(void *owner, int64_t now);
-    /* Calls `fn` for the redriven messages in first..last, in any order, except in a work queue. Returns
-     * false if `fn` has ended the search. May be NULL. */
+    /* Calls `fn` for each redriven message in first..last, in any order. A work queue reports none. Returns
+     * false if `fn` has stopped the iteration. May be NULL. */
     bool (*each_copy)(void *owner, uint64_t first, uint64_t last, consumer_copy_fn *fn, void *ctx);
     void *owner;
     slice removed_subject; /* during consumer_removed, the message's subject if the owner knows it */
@@ -129,9 +129,9 @@ struct consumer_message {
 struct consumer_sink {
     /* Delivers a message. The consumer records the delivery only after CONSUMER_TAKEN. */
     enum consumer_verdict (*deliver)(void *ctx, const struct consumer_message *);
-    /* Returns CONSUMER_FORBIDDEN if deny entries would withhold the message from all its receivers, and
-     * CONSUMER_BACKPRESSURE until that is known. It sends nothing to them. `since` changes whenever a push
-     * consumer is bound again. May be NULL. */
+    /* Checks the receivers' deny lists without sending the message. Returns CONSUMER_FORBIDDEN if all
+     * receivers are denied it, and CONSUMER_BACKPRESSURE while the result is pending. `since` is when a push
+     * consumer last got a subscriber; results cached for another value do not apply. May be NULL. */
     enum consumer_verdict (*survey)(void *ctx, const struct consumer_message *, uint64_t since);
     /* Sends a message without a payload: a status in `hdr`, or the confirmation of an ack without headers. */
     void (*answer)(void *ctx, slice to, slice reply, slice hdr);
@@ -158,14 +158,14 @@ struct consumer_sink {
      * Returns true if the owner will pass the request to consumer_pull again, with `late` set. Returns
      * false, or is NULL, if the replica is current. */
     bool (*postpone)(void *ctx, const struct consumer_request *);
-    /* Returns true if the owner will call consumer_on_replica_current with the ticket, once this replica of
-     * the stream has every confirmed change. Returns false if the replica is current already. May be NULL. */
+    /* Returns true if this replica may lack a change that was confirmed to a client. The owner then calls
+     * consumer_on_replica_up_to_date with the ticket once the replica is current. May be NULL. */
     bool (*check_replica)(void *ctx, int64_t ticket);
     /* Writes a line to the server's log. May be NULL. */
     void (*log)(void *ctx, int level, const char *line); /* levels of store_hooks.log */
-    /* Publishes a dead letter or a redrive's request, as `how` says, once the consumer's state is committed.
-     * The owner chooses the reply subject, and passes replies to consumer_dead_letter_reply with `seq`. A
-     * consumer without midge.dead_letter uses only CONSUMER_SEND_REPLY. */
+    /* Publishes a dead letter, a redrive's API request or a reply to a client (see `how`) after the
+     * consumer's state is committed. The owner chooses the reply subject, and passes replies to
+     * consumer_dead_letter_reply with `seq`. Without midge.dead_letter it only replies to clients. */
     enum consumer_verdict (*dead_letter)(void *ctx, const struct consumer_message *);
     /* Reports an entry that the consumer has applied, for replication. NULL if the consumer is not
      * replicated. */
@@ -218,8 +218,8 @@ struct consumer_store *consumer_state_store(const struct consumer *);
 /* Handles the timers that are due and delivers at most `budget` messages. It then requests the next call
  * through sink->wake. */
 void consumer_run(struct consumer *, int64_t now, unsigned budget);
-/* Returns true if the next turn continues a count or a long series of deliveries. The owner should serve its
- * other work first. */
+/* Returns true if the next consumer_run continues counting messages or a long series of deliveries. The owner
+ * should do its other work first. */
 bool consumer_has_long_work(const struct consumer *);
 
 /* ---- inputs from the stream ---- */
@@ -237,7 +237,7 @@ void consumer_removed_unknown(struct consumer *, int64_t now);
 /* Reports that the stream's replica now has all that was acknowledged before the consumer was created. The
  * consumer chooses its start again, unless a client has seen its info or a delivery. */
 void consumer_stream_caught_up(struct consumer *, int64_t now);
-void consumer_on_replica_current(struct consumer *, int64_t ticket);
+void consumer_on_replica_up_to_date(struct consumer *, int64_t ticket);
 /* Reports that the stream lost its last messages, and now ends at sequence `last`. */
 void consumer_rewound(struct consumer *, uint64_t last, int64_t now);
 /* Returns true if the consumer still needs a message that matches its filters (semantics 12.2). */
@@ -267,7 +267,7 @@ struct consumer_request {
 };
 
 /* Handles a request on $JS.API.CONSUMER.MSG.NEXT.<stream>.<consumer>: queues it, or replies with a status or
- * with the list of unfinished.h. */
+ * with the list of unfinished messages (unfinished.h). */
 void consumer_pull(struct consumer *, const struct consumer_request *, int64_t now);
 /* Handles a message on an ack subject: an ack, nak, termination, progress report or +NXT. */
 void consumer_ack(struct consumer *, const struct consumer_request *, int64_t now);
@@ -285,8 +285,8 @@ void consumer_dead_letter_reply(struct consumer *, uint64_t seq, const struct co
 void consumer_delivery_not_sent(struct consumer *, uint64_t seq, int64_t ts);
 /* Queues a message whose delivery was never sent for the next subscriber, without waiting for ack_wait. */
 void consumer_deliver_again(struct consumer *, uint64_t seq, int64_t ts, int64_t now);
-/* A former leader reports an unsent delivery by an ack with this payload, and with `ts` as the subject's
- * timestamp. Other servers ignore that ack. */
+/* A former leader reports an unsent delivery by an ack with this payload. The ack subject's timestamp is the
+ * `ts` for consumer_deliver_again. Servers that do not know the payload ignore the ack. */
 #define CONSUMER_UNSENT "-UNSENT"
 /* Reports that a dead letter which sink->dead_letter had accepted could not be sent after all. */
 void consumer_dead_letter_not_sent(struct consumer *, uint64_t seq, enum consumer_verdict, int64_t now);
@@ -323,7 +323,7 @@ bool consumer_paused(const struct consumer *, int64_t now);
  * written. */
 bool consumer_reset(struct consumer *, uint64_t seq, int64_t now, uint64_t *at, struct js_failure *);
 /* Resets the durable consumer of a mirror or source that reconnects. Delivery resumes after the ack floor, or
- * at the start that RESTART_KEY names. The result is that of consumer_reset. */
+ * at the start that RESTART_KEY names. It fails like consumer_reset. */
 bool consumer_reset_for_source_reconnect(struct consumer *, int64_t now, struct js_failure *);
 /* Returns true if a tier has to download messages before consumer_reset can compare `seq` with the start
  * time. The consumer then requests a turn after the download has ended or stalled. */

@@ -58,7 +58,7 @@ struct request {
     /* For a no_wait request, the time at which it stops waiting for acks at max_ack_pending; otherwise 0. */
     int64_t acks_until;
     int64_t absent_since; /* when its reply subject lost its subscriber, while it is set aside */
-    int64_t ticket;       /* The request gets no message until consumer.checked_ticket has reached this. */
+    int64_t ticket;       /* The pull waits for consumer_on_replica_up_to_date with at least this number. */
     int64_t min_pending;
     int64_t min_ack_pending;
     uint64_t worker;  /* the connection that has sent the request; see struct workers */
@@ -95,7 +95,7 @@ struct last_list {
     uint64_t left;   /* the number of its sequences */
     bool loading;    /* the store has not listed all of them yet; the consumer is `counting` meanwhile */
     bool stale;      /* the list must be read from the store again before it is used */
-    bool is_listed;  /* The store has listed the last messages, and redriven ones are being replaced. */
+    bool is_listed;  /* The store has listed all. Redriven copies in the list may need replacing. */
     bool sets_start; /* a new consumer starts at the first entry, once the list is loaded */
 };
 
@@ -122,36 +122,37 @@ struct flow {
     bool queued;       /* the last reply has waited in a queue, so probes decide about the window */
     int64_t byte_cost; /* ns that a byte took in the latest probe; 0: unknown */
     struct flow_probe probe;
-    bool awaits_pause; /* TIMER_HEARTBEAT is set to ACK_DELAY, which is before the next heartbeat. */
+    bool awaits_pause; /* If deliveries pause for ACK_DELAY, TIMER_HEARTBEAT requests acks instead. */
     uint64_t replies;  /* The number of flow control requests that got a reply. */
-    int64_t report_at; /* The earliest time for the next push_heartbeat_to_mirror. */
+    int64_t report_at; /* The earliest time for the next push_send_mirror_heartbeat_if_due. */
 };
 
-/* Records which connection got each delivery. A `worker` value is the connection's ID, with an index into
- * `servers` in the top byte. It is 0 if the connection is unknown. */
+/* Records which client got each delivery. A `worker` value is the client's connection ID, with an index into
+ * `servers` in the top byte, or 0 if the client is unknown. */
 struct workers {
     /* From message `first` on, first deliveries went to the client `worker`. Ranges are sorted by `first`. */
     struct worker_range {
         uint64_t first, worker;
     } *ranges;
     size_t count, cap;
-    struct worker_range last; /* a copy of the last range */
-    /* Maps each message that `ranges` does not cover to its worker, in `a`. `b` equals the pending entry's
-     * `b` if the delivery was withheld, and its bitwise complement if the ack wait has expired. */
+    struct worker_range last; /* A copy of the last range, which the fast path of a delivery reads. */
+    /* Maps each message that `ranges` does not cover to its client, in `a`. `b` is normally 0. If a deny list
+     * withheld the message, `b` is its recorded delivery time. If its ack_wait has expired, `b` is the
+     * bitwise complement of that time. */
     struct seqmap others;
-    uint64_t withheld; /* a withheld message, kept here until it is no longer withheld; or 0 */
+    uint64_t withheld; /* the sequence of one message that a deny list withholds, or 0 */
     char *deny_entry;  /* the deny entry that withholds that message, or NULL if it is not known */
     char **servers;
     size_t server_count;
 };
 
-/* The messages that a limit of the stream has removed before this leader had finished them (missed.c). */
+/* Counts the messages that a stream limit removed before they were acked, under this leader (missed.c). */
 struct missed {
     uint64_t count;
-    uint64_t without_letter; /* all such removals, if the consumer is configured for dead letters */
-    uint64_t through;        /* The removals at the stream's front are counted up to this sequence. */
-    int64_t lost_at;   /* when a limit last removed a message that no client could still ack; 0: never */
-    int64_t log_at[2]; /* The earliest times to log the next notice and next warning. */
+    uint64_t without_letter; /* those that got no dead letter despite midge.dead_letter */
+    uint64_t through;        /* Missed messages at the stream's front are counted up to here. */
+    int64_t lost_at;         /* When a limit last removed a message for which no ack can come, or 0. */
+    int64_t log_at[2]; /* The earliest times for the next log line: [0] notice level, [1] warning level. */
 };
 
 struct consumer {
@@ -162,8 +163,8 @@ struct consumer {
     const struct consumer_state *state; /* The state inside `store`. */
     struct consumer_config config;
     struct consumer_settings settings; /* The midge settings, parsed from `config`. */
-    bool has_granted_pulls; /* A user with grants has pulled, so acks are checked (account/grants.h). */
-    bool is_granted;        /* `config` has JS_GRANTED_KEY, so servers must check acks (account/grants.h). */
+    bool has_granted_pulls;            /* A user with grants has pulled, so deliveries need a grant check. */
+    bool is_granted; /* A user with grants made the consumer, so its ack subjects are flagged for checks. */
     int64_t created;
     bool is_new; /* no info has been written yet; `begun` is the starting position */
     struct consumer_position begun;
@@ -216,7 +217,8 @@ struct consumer {
     int64_t
         no_redrive_since; /* the wall time at which a redrive last deleted a letter, or this leader began */
     struct missed missed;
-    /* The last result of consumer_oldest_unacked_timestamp: a message, its timestamp, and `next` then. */
+    /* The cache of consumer_oldest_unacked_timestamp: the sequence and timestamp of the message that it last
+     * found, and the consumer's `next` at that time. */
     struct {
         uint64_t seq, next;
         int64_t ts;
@@ -225,24 +227,22 @@ struct consumer {
     struct workers workers;
     /* The members of an MQTT shared subscription, by reply subject (members.c). */
     struct names members;
-    uint64_t expired_through; /* no pending message up to this sequence is left to expire */
-    uint64_t
-        called_through; /* expire.c has made its last check of the pending messages up to this sequence */
+    uint64_t expired_through;  /* no pending message up to this sequence is left to expire */
+    uint64_t called_through;   /* expire_unacked_messages has handled the messages up to this sequence. */
     struct codec_out original; /* the restored headers of the last redriven message */
-    int64_t inherits_until;    /* Until then, dead-letter failures predate this leader. */
+    int64_t inherits_until;    /* Until then, dead-letter failures count as old, and are reported at once. */
     bool unread;               /* no client has used the consumer since its backlog was reported */
-    bool *is_calm; /* The owner's flag that lets scans for problems skip this consumer, or NULL. */
+    bool *is_calm;             /* While *is_calm is true, problem scans skip this consumer. May be NULL. */
 
     struct waiting waiting;
-    int64_t last_ticket, checked_ticket; /* see sink.check_replica */
+    int64_t last_ticket, checked_ticket; /* The IDs of the last sink.check_replica begun and finished. */
     uint8_t pin[PIN_ID];
     int64_t pinned_at; /* STORE_TIME_NONE: no client is pinned */
 
     struct flow flow;
-    uint64_t attached_epoch; /* stream_epoch_fingerprint at the engine's creation or last
-                                consumer_reset_for_source_reconnect */
+    uint64_t attached_epoch; /* stream_raft_history_fingerprint at opening, or the reader's last reconnect */
     bool was_attached;       /* consumer_reset_for_source_reconnect has run on this engine. */
-    int64_t bound_at;        /* when `bound` has last changed */
+    int64_t bound_at;        /* when the push consumer last gained or lost its subscriber */
     bool bound;
     bool blocked;              /* a delivery met backpressure, and consumer_resume has not been called */
     int64_t last_delivery;     /* STORE_TIME_NONE: none yet */
@@ -318,7 +318,7 @@ static inline const struct seqmap *remarked(const struct consumer *c, enum remar
 {
     return remarks_of(&state_of(c)->remarks, kind);
 }
-/* Makes the scans for problems visit the consumer again. Call it whenever a problem may arise. */
+/* Makes the next problem scans (problems.h) examine this consumer. Call it whenever a problem may arise. */
 static inline void enable_problem_scans(const struct consumer *c)
 {
     if (c->is_calm != NULL)
@@ -329,7 +329,7 @@ static inline bool awaits_reset(const struct consumer *c)
     return remarked(c, REMARK_LOST)->count > 0;
 }
 size_t dead_letters_count_never_delivered(const struct consumer *);
-/* Messages that have expired undelivered do not count, so that expiry takes no capacity from the clients. */
+/* Checks max_ack_pending. Messages that expired undelivered and await their dead letters do not count. */
 static inline bool is_at_ack_limit(const struct consumer *c)
 {
     int64_t most = c->config.max_ack_pending;
@@ -360,8 +360,9 @@ void apply_settings(struct consumer *);
 void catch_up(struct consumer *, int64_t now);
 /* Moves the consumer back if its stream was rolled back, and records the stream's term (epochs.c). */
 void follow_epochs(struct consumer *, int64_t now);
-/* Forgets all deliveries, and continues at sequence `at` (change.c). Unless `lasts_through` is 0, it becomes
- * the bound of the list of last messages per subject. Returns false if the new state was not written. */
+/* Forgets all deliveries and continues at sequence `at` (change.c). With deliver policy last_per_subject and
+ * a nonzero `lasts_through`, the consumer first delivers each subject's last message up to that sequence.
+ * Returns false if the state was not written. */
 bool start_again(struct consumer *, uint64_t at, uint64_t lasts_through, int64_t now);
 /* Schedules a write of the state, unless one is scheduled. */
 void flush_soon(struct consumer *, int64_t now);
@@ -382,7 +383,7 @@ bool decide(struct consumer *, const struct consumer_entry *, int64_t now);
 /* Restarts the inactivity period. */
 void used(struct consumer *, int64_t now);
 /* Derives the inactivity timeout from the configuration and starts it. */
-void set_inactive_after(struct consumer *, int64_t now);
+void start_inactivity_timer(struct consumer *, int64_t now);
 /* Logs a line that starts with the consumer's name. */
 void consumer_log(const struct consumer *, int level, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
@@ -467,7 +468,7 @@ struct candidate {
     bool counted;   /* The message is part of num_pending. */
     /* The message was parked behind another message of its key, so the cursor has passed it already. */
     bool waited;
-    /* The ordering key. It is set only for the first delivery of an ordered consumer. */
+    /* The key for midge.order_by. It is set only for a message's first delivery. */
     uint64_t key;
 };
 enum found {
@@ -501,8 +502,8 @@ bool order_building(const struct consumer *);
 void order_delivered(struct consumer *, const struct candidate *, int64_t now);
 /* Removes a message that is no longer pending from the index. c->order must exist. */
 void order_forget(struct consumer *, uint64_t seq);
-/* Returns true if a message that has left the stream stays pending, because a client still processes it and
- * its ordering key must stay blocked. */
+/* Call it when a pending message leaves the stream. If a client still processes the message, keeps it pending
+ * so that its ordering key stays blocked, and returns true. */
 bool order_keep_removed_message_pending(struct consumer *, uint64_t seq, int64_t now);
 void order_free(struct consumer *);
 /* Returns whether waiting messages have used up the look-ahead. */
@@ -531,29 +532,29 @@ void redrive_free(struct consumer *);
 struct redriven {
     struct seqmap unseen; /* held messages whose dead letters the redrive has not met so far */
     uint64_t next_seq;    /* where the next request of that redrive starts */
-    /* The ack confirmations that wait for a dead letter's deletion. Each has the sequences of the dead letter
-     * and the message, and a length-prefixed reply subject. */
+    /* The replies to acks that wait for a dead letter's deletion. Each entry is the dead letter's sequence,
+     * the message's sequence, and a length-prefixed reply subject. */
     struct byte_buf unconfirmed;
 };
 void redriven_open(struct consumer *);
 void redriven_free(struct consumer *);
-/* Fills `unseen` with all pending messages in the state CONSUMER_HELD. */
+/* Lists all CONSUMER_HELD messages in c->redriven->unseen. A redrive removes those whose letters it finds. */
 void redriven_list_held(struct consumer *);
 /* Reports that a message was acknowledged or has a new dead letter, so that the dead letter which was kept
  * for it can be deleted. */
 void redriven_finished(struct consumer *, uint64_t seq, int64_t now);
-/* Handles the stream's removal of a redriven message. Its dead letter is then kept for good, unless
- * `may_finish` says that a client has the message and may still acknowledge it. */
+/* Called when the stream removes a redriven message. Its dead letter is now the only copy, and stays. Pass
+ * `may_finish` if a client still has the message: its ack can then still delete the dead letter. */
 void redriven_removed(struct consumer *, uint64_t seq, bool may_finish, int64_t now);
 /* Records an ack of a message that may already have a dead letter, so that a redrive skips that letter. `ts`
  * is the message's timestamp. */
 void redriven_note_late_ack(struct consumer *, uint64_t seq, int64_t ts, int64_t now);
-/* Delays the confirmation of an ack until the dead letter `letter` is deleted, because deleting the consumer
- * first would leave that letter behind. Returns false if the letter is not to be deleted. */
+/* Delays the reply to an ack until the dead letter `letter` is deleted. Otherwise the client could delete the
+ * consumer first, and the dead letter would remain. Returns false if no deletion is due. */
 bool redriven_delay_ack_reply(struct consumer *, uint64_t letter, uint64_t seq, slice reply);
 /* Returns the sequence of the dead letter that is still kept for a redriven message, or 0. */
 uint64_t redriven_dead_letter_sequence(const struct consumer *, uint64_t seq);
-/* Sends the held confirmations whose dead letters are deleted, or `all` of them. */
+/* Sends the delayed ack replies whose dead letters have been deleted, or `all` of them. */
 void redriven_send_delayed_ack_replies(struct consumer *, bool all);
 /* Reports that the consumer sequences begin again. */
 void redriven_reset(struct consumer *);
@@ -582,15 +583,15 @@ void warnings_write(struct codec_json_writer *, const struct consumer *);
 
 /* ---- missed.c: messages that a limit has removed ---- */
 /* Counts message `seq` as missed if it is unfinished. Call it before the consumer forgets the message. */
-void missed_count_removed_message(struct consumer *, uint64_t seq, int64_t now);
+void missed_add_removed_message(struct consumer *, uint64_t seq, int64_t now);
 /* Counts the unfinished messages before the stream's first one as missed. Call it before skipping them. */
-void missed_count_before_first_sequence(struct consumer *, int64_t now);
-void missed_count_expired_while_leaderless(struct consumer *, int64_t now);
+void missed_count_below_first_seq(struct consumer *, int64_t now);
+void missed_add_expired_while_leaderless(struct consumer *, int64_t now);
 
 /* ---- workers.c: which connection has a message ---- */
 uint64_t client_id_of_pull_request(struct consumer *, const struct consumer_request *);
 void workers_record_delivery_slow_path(struct consumer *, uint64_t seq, bool is_in_order, uint64_t worker);
-/* `worker` is the receiving client. `is_in_order` says that this is the cursor's first delivery. */
+/* Records that client `worker` got message `seq`. `is_in_order` means a first delivery in stream order. */
 static inline void workers_record_delivery(struct consumer *c, uint64_t seq, bool is_in_order,
                                            uint64_t worker)
 {
@@ -599,24 +600,24 @@ static inline void workers_record_delivery(struct consumer *c, uint64_t seq, boo
 }
 /* Writes the JSON member `worker` for a pending message, if this leader knows which client has it. With the
  * sequence 0 it writes `last_worker`, the client that most recently got a new message. */
-void workers_write_json_for_message(struct codec_json_writer *, const struct consumer *, uint64_t seq);
-/* Records that deny lists keep the message from every receiver. The message is pending or is the next one.
- * `r` is the last pull that it was offered to, or NULL. */
+void workers_write_client_json(struct codec_json_writer *, const struct consumer *, uint64_t seq);
+/* Records that deny lists withhold a message from every receiver. The message must be pending or the next to
+ * deliver. `r` is the last pull request that was tried, or NULL. */
 void workers_record_denied_delivery(struct consumer *, const struct store_msg *, const struct request *r);
 bool is_withheld_by_deny_list(const struct consumer *, uint64_t seq);
 /* Records that a pending message is delayed because its ack wait has expired, and not because of a NAK. */
 void workers_record_ack_timeout(struct consumer *, uint64_t seq);
-/* Returns the oldest message whose ack wait has run out without any reply of its client, and that was not
- * delivered again since. Returns 0 if there is none among the oldest pending messages. */
+/* Returns the oldest message whose ack_wait expired with no reply from the client and that has not been
+ * redelivered. Only the oldest pending messages are searched. Returns 0 if none is found. */
 uint64_t oldest_message_past_ack_wait(const struct consumer *);
 /* Returns the entry of the pull's deny list that covers the subject, or an empty slice. */
-slice deny_entry_of(const struct request *, slice subject);
-/* Forgets all deliveries. The client IDs of waiting pull requests stay valid. */
-void workers_reset(struct consumer *);
+slice find_deny_entry(const struct request *, slice subject);
+/* Forgets which client got each message. The client IDs of waiting pull requests stay valid. */
+void workers_forget_deliveries(struct consumer *);
 void workers_free(struct consumer *);
 
 /* ---- unfinished.c: the requests of unfinished.h ---- */
-void unfinished_reply_with_message_list(struct consumer *, const struct consumer_request *, int64_t now);
+void unfinished_send_message_list(struct consumer *, const struct consumer_request *, int64_t now);
 /* Handles an ack that skips a message or makes it a dead letter, and returns false for any other payload.
  * `is_outdated` says that the ack subject is that of an earlier delivery. */
 bool unfinished_skip_or_dead_letter(struct consumer *, const struct consumer_request *, uint64_t seq,
@@ -667,9 +668,9 @@ enum sent {
     SENT_FULL,
     SENT_WAIT,
 };
-/* Delivers while it can, takes each attempt off the budget, and returns the result of the last one. SENT_FULL
- * and SENT_WAIT correspond to FOUND_FULL and FOUND_WAIT; SENT_WAIT also covers backpressure and pacing, and
- * SENT_FULL a message that waits for a receiver that may get it. */
+/* Delivers messages while it can, subtracts each attempt from *budget, and returns the last attempt's result.
+ * SENT_WAIT means a wait for the store, backpressure or pacing. SENT_FULL means that max_ack_pending or
+ * midge.look_ahead is reached, or that deny lists withhold a message from all receivers. */
 enum sent send_batch(struct consumer *, unsigned *budget, int64_t now);
 
 /* ---- pull.c ---- */
@@ -748,7 +749,7 @@ void exhaust(struct consumer *, uint64_t seq, uint64_t count, int64_t now);
 /* Settles one message like an explicit ack. With `tell`, it also calls sink->settled if retention needs
  * that. */
 void settle(struct consumer *, uint64_t dseq, uint64_t seq, bool tell, int64_t now);
-void confirm_ack(const struct consumer *, slice reply, uint64_t seq);
+void send_ack_confirmation(const struct consumer *, slice reply, uint64_t seq);
 /* Applies an ack according to the ack policy. */
 void acknowledge(struct consumer *, uint64_t dseq, uint64_t seq, int64_t now);
 
@@ -757,23 +758,24 @@ bool window_is_full(const struct consumer *);
 void begin_flow_control(struct consumer *);
 /* Counts delivered bytes, and sends a flow control request when one is due. */
 void count_flow(struct consumer *, size_t size, int64_t now);
-void push_delay_heartbeat(struct consumer *, int64_t now);
+void push_restart_heartbeat_timer(struct consumer *, int64_t now);
 /* Sends a push consumer's idle heartbeat and schedules the next. */
 void push_heartbeat(struct consumer *, int64_t now);
 /* Returns true, and makes its mirror or source attach again, if the consumer takes no acks although an update
  * has given the stream interest retention. The consumer then keeps the messages for its successor. */
 bool push_force_reattach(struct consumer *);
-/* Returns a number that changes when the stream gets another Raft group or leader epoch (epochs.h). */
-uint64_t stream_epoch_fingerprint(const struct consumer *);
-/* Sends a mirror the heartbeat that describes the stream. Steady deliveries would postpone the usual
- * heartbeat, so call this whenever there is nothing to deliver. */
-void push_heartbeat_to_mirror(struct consumer *, int64_t now);
-/* Sends a flow control request to a mirror or source, unless one is outstanding. The count of replies shows a
- * second mirror or source that this durable consumer is in use. */
-void push_probe_mirror_or_source(struct consumer *, int64_t now);
-/* Returns true if the consumer feeds a mirror or source, and must wait before it reveals sequence `seq` (0:
- * its position), because an earlier removal is not durable yet. The consumer then runs again soon. */
-bool undo_must_hide_unsynced_removal(struct consumer *, uint64_t seq, int64_t now);
+/* Returns a number that changes when the stream gets another Raft group, or its quorum restarts. */
+uint64_t stream_raft_history_fingerprint(const struct consumer *);
+/* Sends a mirror a heartbeat with this stream's state (CONTENTS_HEADER). Call it whenever there is nothing to
+ * deliver, because steady deliveries postpone the idle heartbeat. */
+void push_send_mirror_heartbeat_if_due(struct consumer *, int64_t now);
+/* Sends a flow control request to a mirror or source, unless one is outstanding. The consumer's info counts
+ * the replies. Another stream that wants a consumer of this name thus sees that it is in use
+ * (source/rival.c). */
+void push_probe_if_consumer_is_in_use(struct consumer *, int64_t now);
+/* Returns true, and schedules a retry, if a mirror's or source's consumer would reveal a removal that is not
+ * durable by sending message `seq`. A `seq` of 0 stands for the consumer's current position. */
+bool undo_must_delay_send_for_removal(struct consumer *, uint64_t seq, int64_t now);
 void send_heartbeat(struct consumer *, slice to);
 /* Returns the time, `now` or later, at which replay and the rate limit allow the message. */
 int64_t pace(struct consumer *, const struct store_msg *, size_t size, int64_t now);
@@ -784,7 +786,8 @@ void reset_pace(struct consumer *, int64_t now);
 /* ---- removal.c ---- */
 /* Drops the pending messages that the stream no longer has. */
 void check_floor(struct consumer *, int64_t now);
-/* Returns whether it has dropped the message. Call it when no client processes the message any more. */
+/* Drops a pending message that has left the stream, or returns false. Call it only while no client is
+ * processing the message. */
 bool drop_pending_message_if_removed(struct consumer *, uint64_t seq, int64_t now);
 /* Drops the removed messages that were delivered under earlier filters. */
 void check_refiltered(struct consumer *, int64_t now);

@@ -64,7 +64,7 @@ void count_decrement_undelivered(struct consumer *c, uint64_t seq)
         seqmap_remove(&c->foreign, seq);
 }
 
-static bool record_redrive_for_other_consumer(void *ctx, uint64_t seq, slice consumer, slice subject)
+static bool record_other_consumers_redrive(void *ctx, uint64_t seq, slice consumer, slice subject)
 {
     struct consumer *c = ctx;
     bool is_own = !c->config.direct && !c->config.sourcing && slice_eq(consumer, name_of(c));
@@ -73,13 +73,13 @@ static bool record_redrive_for_other_consumer(void *ctx, uint64_t seq, slice con
     return true;
 }
 
-/* `matches` counts the messages after the sequence `counted`, through the stream's last one. */
+/* `matches` is the number of matching messages from c->counted + 1 to the stream's last sequence. */
 static void add_to_undelivered_count(struct consumer *c, uint64_t matches)
 {
     uint64_t last = stream_last_seq(c);
     if (matches > 0 && c->stream->each_copy != NULL)
-        (void)c->stream->each_copy(c->stream->owner, first_uncounted(c), last,
-                                   record_redrive_for_other_consumer, c);
+        (void)c->stream->each_copy(c->stream->owner, first_uncounted(c), last, record_other_consumers_redrive,
+                                   c);
     c->ahead += matches;
     c->counted = last;
 }
@@ -182,7 +182,7 @@ bool count_new(struct consumer *c)
 bool consumer_update_count(struct consumer *c, int64_t now)
 {
     catch_up(c, now);
-    if (undo_must_hide_unsynced_removal(c, 0, now))
+    if (undo_must_delay_send_for_removal(c, 0, now))
         return false;
     /* While the storage tier is unreachable, the info may show an upper bound. But the reply to a create
      * request needs the true start and the true length of a last_per_subject list, by which clients detect

@@ -86,8 +86,8 @@ static bool begins(slice line, const char *prefix)
     return line.len >= len && strncasecmp((const char *)line.ptr, prefix, len) == 0;
 }
 
-/* Any number of escape prefixes may precede the name. A dead letter adds one, and a redrive removes one. */
-static bool is_control_header(slice line)
+/* Ignores any COPY_PREFIX before the header's name. A dead letter adds one, and a redrive removes one. */
+static bool is_header_renamed_in_dead_letter(slice line)
 {
     while (begins(line, COPY_PREFIX))
         line = slice_from(line, sizeof COPY_PREFIX - 1);
@@ -104,8 +104,10 @@ static void put_original(struct codec_out *out, slice block)
         slice line = header_lines_next(&block);
         if (line.len == 0 || copy_action_for(COPY_DEAD_LETTER, line, NULL) == COPY_DROP)
             continue;
-        /* Text after a bare LF was not a header. It gets two prefixes, because a redrive removes one. */
-        for (int n = is_control_header(line) ? 1 + header_line_follows_bare_lf(whole, line) : 0; n > 0; n--)
+        /* A line after a bare LF is no header. It gets two prefixes, so that it keeps one after a redrive. */
+        for (int n = is_header_renamed_in_dead_letter(line) ? 1 + header_line_follows_bare_lf(whole, line)
+                                                            : 0;
+             n > 0; n--)
             codec_out_put(out, SLICE_LIT(COPY_PREFIX));
         codec_out_put(out, line);
         codec_out_put(out, CRLF);
@@ -151,7 +153,7 @@ static bool make_signature(slice hdr, slice data, slice secret, char text[SIGNAT
     return is_whole;
 }
 
-/* Adds the signature to the complete header block, which is all that `out` holds. */
+/* Adds the signature header to `out`, which must hold exactly one complete header block. */
 static void put_signature(struct codec_out *out, slice data, slice secret)
 {
     char text[SIGNATURE_TEXT + 1];
@@ -292,7 +294,7 @@ static bool put_inherited_headers(struct codec_out *out, slice block, bool resto
         slice line = header_lines_next(&block), name = slice_from(line, sizeof COPY_PREFIX - 1);
         if (line.len == 0 || copy_action_for(COPY_REDRIVE, line, NULL) == COPY_DROP)
             continue;
-        bool prefixed = begins(line, COPY_PREFIX) && is_control_header(name);
+        bool prefixed = begins(line, COPY_PREFIX) && is_header_renamed_in_dead_letter(name);
         codec_out_put(out, restore && prefixed ? name : line);
         codec_out_put(out, CRLF);
         any = true;
@@ -325,8 +327,8 @@ slice dead_copy_addressee(slice hdr)
     return end == NULL ? SLICE_EMPTY : slice_first(rest, (size_t)(end - rest.ptr));
 }
 
-enum store_rc dead_copy_rewind_to_non_redriven_msg(struct store *s, struct store_filter filter,
-                                                   struct store_msg *m)
+enum store_rc dead_copy_find_last_not_redriven(struct store *s, struct store_filter filter,
+                                               struct store_msg *m)
 {
     enum store_rc rc = STORE_OK;
     while (rc == STORE_OK && dead_copy_addressee(m->hdr).len > 0)
@@ -334,7 +336,7 @@ enum store_rc dead_copy_rewind_to_non_redriven_msg(struct store *s, struct store
     return rc == STORE_EOF ? STORE_NOT_FOUND : rc;
 }
 
-bool dead_copy_needs_sync(slice hdr)
+bool dead_copy_must_sync_before_ack(slice hdr)
 {
     return hdr.len > 0 && (dead_copy_addressee(hdr).len > 0 || dead_copy_hops(hdr) > 0);
 }

@@ -48,8 +48,8 @@ struct dead_letter_view {
 /* Returns true if the headers are those of a valid dead letter of the consumer that `origin` names. */
 bool dead_copy_read(slice hdr, const struct dead_origin *origin, struct dead_letter_view *);
 
-/* Returns true if the dead letter has a valid signature of `origin`. The signature covers all that a redrive
- * uses. Returns false on allocation failure. */
+/* Returns true if the dead letter was signed with the secret of `origin`. The signature covers every field
+ * that a redrive uses. Returns false on allocation failure. */
 bool dead_copy_is_signed(slice hdr, slice data, const struct dead_origin *origin);
 /* Returns true if the dead letter has reached its stream on a path that does not check its publisher: through
  * a source, a stream import, or from a hub (targets_mark_dead_letter_unverified). */
@@ -58,7 +58,7 @@ bool dead_copy_has_unverified_publisher(slice hdr);
 /* Returns true if the headers name the stream and consumer of `origin`, but another account or domain. */
 bool dead_copy_has_other_account_or_domain(slice hdr, const struct dead_origin *origin);
 
-/* Returns true if `text` is the dead letter's reason, or a part of its detail. The empty text always is. */
+/* Returns true if `text` is empty, equals the dead letter's reason, or occurs in its detail header. */
 bool dead_copy_has_reason(slice hdr, slice text);
 
 /* Sets the stream and the consumer that a dead letter names. The slices point into its headers. */
@@ -77,8 +77,8 @@ void dead_copy_redrive_headers(struct codec_out *, const struct dead_letter_view
 /* Returns the consumer that a redriven message is for, or an empty slice for any other message. */
 slice dead_copy_addressee(slice hdr);
 /* While *m is a redriven message, replaces it by the previous match. Returns STORE_NOT_FOUND if there is
- * none, or the store's error. Unlike the other functions, it runs on the store's thread. */
-enum store_rc dead_copy_rewind_to_non_redriven_msg(struct store *, struct store_filter, struct store_msg *m);
+ * none, or the store's error. It must run on the store's thread. */
+enum store_rc dead_copy_find_last_not_redriven(struct store *, struct store_filter, struct store_msg *m);
 /* Returns the timestamp of a redriven message's original, or 0 if its ID does not show one. */
 int64_t dead_copy_original_time(slice hdr);
 /* Returns the subject that a redriven message is to be stored under, or an empty slice. */
@@ -87,9 +87,9 @@ slice dead_copy_redriven_subject(slice hdr);
  * original had no headers. */
 void dead_copy_original_headers(struct codec_out *, slice hdr);
 
-/* Returns true for a dead letter or a redriven message. Its sender deletes its own durable copy when it gets
- * the PubAck, so the stream must sync it first, whatever its mode. */
-bool dead_copy_needs_sync(slice hdr);
+/* Returns true for a dead letter or a redriven message. The stream must fsync such a message before the
+ * PubAck, whatever its sync mode, because the sender then deletes the only other copy. */
+bool dead_copy_must_sync_before_ack(slice hdr);
 
 enum dead_reply {
     DEAD_STORED,

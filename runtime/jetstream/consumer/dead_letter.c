@@ -1,15 +1,14 @@
 /* Dead letters (docs/workers.md).
  *
- * A message that is terminated or exhausted stays pending, with a mark in place of its delivery time. That
- * mark and the client's reason are all that is stored or replicated. The leader publishes a copy of each
- * marked message, and settles the message when a stream has acknowledged the copy. It repeats a copy under
- * the same message id until then.
+ * A terminated or exhausted message stays pending, with a state constant in place of its delivery time. Only
+ * that state and the client's reason are stored and replicated. The leader publishes a dead letter for the
+ * message, and resends it with the same message ID until a PubAck arrives. The message is then finished.
  *
- * A message is *held* instead of settled if its key is to stop, or if the stream would remove it although its
- * copy has no body. It then stays pending with the mark CONSUMER_HELD until it is redriven or released.
+ * The message instead stays pending as CONSUMER_HELD if its ordering key must stay blocked, or if its dead
+ * letter has no body and the stream would remove it. A redrive or release ends that state.
  *
- * Each marked message is in exactly one of `fresh`, `failed` and `flights`. Fresh ones never wait for failed
- * ones, so a message that its stream always refuses delays no other. */
+ * Each message that awaits its dead letter is in exactly one of `fresh`, `failed` and `flights`. Fresh ones
+ * never wait for failed ones, so a dead letter that is always refused delays no other. */
 #include "jetstream/consumer/consumer_private.h"
 
 #include "base/must.h"
@@ -34,7 +33,7 @@
 struct dead_letters {
     struct seq_queue fresh, failed;
     struct seq_queue flights; /* by rising deadline */
-    struct seqmap sent; /* Maps each message of `flights` to its bytes in `a`, and its deadline in `b`. */
+    struct seqmap sent; /* For each sequence in `flights`, the letter's size (`a`) and deadline (`b`). */
     size_t flight_bytes;
     struct seqmap undelivered; /* the messages that await a dead letter and were never delivered */
     /* Maps a message's sequence to its failures for size, in `a`. From OMIT_AFTER on, its dead letter has no
@@ -181,7 +180,7 @@ void dead_letters_restart(struct consumer *c)
         run_at(c, CONSUMER_NOW);
 }
 
-/* The key signs the consumer's dead letters. Returns false on failure. */
+/* Creates the key that signs dead letters, unless it exists. Returns false if it cannot be stored. */
 static bool ensure_signing_key(struct consumer *c, int64_t now)
 {
     uint8_t text[32];
@@ -198,7 +197,8 @@ static bool mark_and_queue(struct consumer *c, uint64_t dseq, uint64_t seq, int6
     uint32_t random;
     c->sink->random(c->ctx, &random, sizeof random);
     mark -= (1 + random % (CONSUMER_NONCES - 1)) * CONSUMER_NONCE_UNIT;
-    /* The signing key is saved with the message's state. After a failure here, `publish` tries again. */
+    /* Store the key that signs dead letters in the same write as the message's state. If that fails,
+     * `publish` tries again. */
     (void)ensure_signing_key(c, now);
     if (!decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, mark}, now))
         return false;
@@ -316,11 +316,12 @@ static void fail(struct consumer *c, uint64_t seq, const char *error, int64_t no
     advise_dead_letter_failed(c, seq, slice_str(error), count_marked(d), now);
 }
 
-static void hold(struct consumer *c, uint64_t seq, int64_t now)
+static void keep_pending_after_dead_letter(struct consumer *c, uint64_t seq, int64_t now)
 {
     uint64_t dseq = seqmap_get(&state_of(c)->pending, seq)->a;
     (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, CONSUMER_HELD}, now);
-    /* Only a held message whose dead letter lacks the body keeps a reason, which exempts it from max_age. */
+    /* A REMARK_REASON protects a held message from max_age (stream/jobs.c). Keep one only if the dead letter
+     * lacks the body, because the stream then has the only copy of it. */
     slice reason = is_omitted(c->dead, seq) ? SLICE_LIT("omitted") : SLICE_EMPTY;
     (void)remark(c, (struct remark){.kind = REMARK_REASON, .key = seq, .text = reason}, now);
     redriven_finished(c, seq, now);
@@ -338,7 +339,7 @@ static void on_dead_letter_stored(struct consumer *c, uint64_t seq, int64_t now)
     if (d->retry_at > now + BACKOFF_MIN)
         d->retry_at = now + BACKOFF_MIN;
     if (c->settings.stop_key || (is_omitted(d, seq) && keeps_interest(c)))
-        hold(c, seq, now);
+        keep_pending_after_dead_letter(c, seq, now);
     else
         acknowledge(c, 0, seq, now);
     run_at(c, CONSUMER_NOW);

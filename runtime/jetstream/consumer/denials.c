@@ -4,7 +4,7 @@
 
 #include <midge/headers.h>
 
-enum { ENTRIES_MAX = 512 }; /* A server sends at most 1,000 bytes of deny entries, with their separators. */
+enum { ENTRIES_MAX = 512 }; /* Deny entries take at least 2 bytes each, and a server sends at most 1,000. */
 
 static struct permissions *compile(const struct permission_entry *entries, size_t count)
 {

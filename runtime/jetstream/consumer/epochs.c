@@ -15,7 +15,7 @@ const struct stream_epoch *epochs_after(const struct stream_epochs *all, uint64_
     return first;
 }
 
-const struct stream_epoch *epochs_find_divergence_after_term(const struct stream_epochs *all, uint64_t term)
+const struct stream_epoch *epochs_find_divergence(const struct stream_epochs *all, uint64_t term)
 {
     const struct stream_epoch *next = epochs_after(all, term), *before = NULL;
     if (next == NULL || !next->continues)
@@ -38,7 +38,7 @@ uint64_t epochs_trusted_through(const struct stream_epochs *all, const struct co
                                 const struct consumer_state *s)
 {
     uint64_t term = all->newest > 0 ? term_of(all, s) : 0;
-    const struct stream_epoch *next = term > 0 ? epochs_find_divergence_after_term(all, term) : NULL;
+    const struct stream_epoch *next = term > 0 ? epochs_find_divergence(all, term) : NULL;
     if (next == NULL)
         return UINT64_MAX;
     uint64_t reset = remarks_get(&s->remarks, REMARK_RESET, REMARK_ONLY).a;

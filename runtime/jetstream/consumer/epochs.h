@@ -39,10 +39,11 @@ struct stream_epochs {
 
 /* Returns the first epoch after that term, or NULL. */
 const struct stream_epoch *epochs_after(const struct stream_epochs *, uint64_t term);
-/* Returns the latest epoch at which a history ending in `term` can have diverged from ours, or NULL. That is
- * the first epoch after `term`, unless our terms skipped `term` without a rollback. Such a term comes from a
- * lost restart whose time our clocks had not reached yet. */
-const struct stream_epoch *epochs_find_divergence_after_term(const struct stream_epochs *, uint64_t term);
+/* Returns the latest epoch at which a log that ends in `term` can have diverged from this replica's, or NULL.
+ * That is normally the first epoch after `term`. But if no restart precedes that epoch (`continues`), and
+ * `term` is far above the epoch before it, then `term` comes from a restart that this replica has not seen.
+ * The result is then that earlier epoch. */
+const struct stream_epoch *epochs_find_divergence(const struct stream_epochs *, uint64_t term);
 /* Returns the last sequence about which the consumer's state is known to be right, or UINT64_MAX for all. */
 uint64_t epochs_trusted_through(const struct stream_epochs *, const struct consumer_config *,
                                 const struct consumer_state *);

@@ -1,21 +1,21 @@
-/* Makes dead letters of the messages that still wait for a delivery at midge.expire_after (docs/workers.md).
- *
- * Messages expire in stream order: first those that wait for their keys, then those that the consumer has not
- * read yet. It needs no client, and goes on during a pause, because the stream's own max_age does too. */
+/* Makes dead letters of the messages that are still undelivered at the age midge.expire_after
+ * (docs/workers.md). Messages expire in stream order: first those that wait for their ordering keys, then
+ * unread ones. Expiry needs no client, and continues during a pause, as the stream's max_age does. */
 #include "jetstream/consumer/consumer_private.h"
 
 #define DYING_MAX 8192 /* Expiry waits while this many dead letters are not stored yet. */
 #define RETRY     (100 * MS)
-#define LETTER_NS (MS / 4) /* The time reserved before max_age for each dead letter still to be sent. */
+#define LETTER_NS (MS / 4) /* Time to send one dead letter. Expiry begins that much earlier per message. */
 
 static int64_t least(int64_t a, int64_t b)
 {
     return a < b ? a : b;
 }
 
-/* Returns the highest age at which a message can still become a dead letter before max_age removes it, or 0.
- * A work queue or interest stream waits for the dead letter (stream/jobs.h). */
-static int64_t latest_age_for_dead_letter(const struct consumer *c)
+/* Returns the age by which a message must become a dead letter, a little before max_age removes it, or 0
+ * without max_age. For a work queue or interest stream it is max_age itself, because there the removal waits
+ * for the dead letter (stream/jobs.h). */
+static int64_t max_age_less_dead_letter_margin(const struct consumer *c)
 {
     int64_t age = span(c->stream->config->max_age);
     return stream_max_age_awaits_dead_letters(c->stream->config)
@@ -23,14 +23,15 @@ static int64_t latest_age_for_dead_letter(const struct consumer *c)
                : age - least(age / 10 + NS_PER_SECOND, age / 4);
 }
 
-/* Returns the age at which an undelivered message becomes a dead letter. If max_age does not wait for that, a
- * margin lets a client finish a message that it has just got, and lets the consumer send all dead letters. */
+/* Returns the age at which an undelivered message becomes a dead letter, or 0 for never. If max_age would
+ * remove a message that has no dead letter yet, the result is below max_age. The margin leaves time to send
+ * all dead letters, and for the ack of a message that is delivered at the last moment. */
 int64_t expire_after(const struct consumer *c)
 {
     const struct stream_config *s = c->stream->config;
     int64_t given = c->settings.expire_after, age = span(s->max_age);
     if (c->settings.dead_letter.len == 0 || given == CONSUMER_EXPIRE_NEVER || awaits_reset(c) ||
-        (given == 0 && stream_is_bucket(s)))
+        (given == 0 && stream_is_kv_or_object_store(s)))
         return 0;
     if (age <= 0)
         return given > 0 ? given : 0;
@@ -38,8 +39,8 @@ int64_t expire_after(const struct consumer *c)
         return given > 0 ? least(given, age) : age;
     int64_t backlog =
         num_pending(c) < (uint64_t)(age / LETTER_NS) ? (int64_t)num_pending(c) * LETTER_NS : age;
-    int64_t latest =
-        latest_age_for_dead_letter(c) - backlog - (given > 0 ? 0 : least(span(c->config.ack_wait), age / 10));
+    int64_t latest = max_age_less_dead_letter_margin(c) - backlog -
+                     (given > 0 ? 0 : least(span(c->config.ack_wait), age / 10));
     latest = latest > age - age / 2 ? latest : age - age / 2;
     return given > 0 ? least(given, latest) : latest;
 }
@@ -91,9 +92,9 @@ static int64_t expire_redeliveries(struct consumer *c, int64_t now, unsigned bud
     return next;
 }
 
-/* Makes dead letters of the messages that are with a client or delayed when max_age is about to remove them,
- * and returns when to look again. A late ack still counts. A redriven message has its dead letter already. */
-static int64_t dead_letter_expiring_deliveries(struct consumer *c, int64_t now, unsigned budget)
+/* Makes dead letters of the delivered, unacked messages that max_age is about to remove, except redriven
+ * ones, which have one already. A late ack is still accepted. Returns the time of the next check. */
+static int64_t expire_unacked_messages(struct consumer *c, int64_t now, unsigned budget)
 {
     const struct seqmap_entry *e;
     if (c->stream->config->max_age <= 0 || stream_max_age_awaits_dead_letters(c->stream->config))
@@ -107,7 +108,7 @@ static int64_t dead_letter_expiring_deliveries(struct consumer *c, int64_t now, 
         if (rc != STORE_OK && rc != STORE_NOT_FOUND)
             return now + RETRY;
         int64_t due =
-            rc == STORE_OK ? monotonic_of(c->stream, wrap_add(m.ts, latest_age_for_dead_letter(c))) : 0;
+            rc == STORE_OK ? monotonic_of(c->stream, wrap_add(m.ts, max_age_less_dead_letter_margin(c))) : 0;
         if (due > now)
             return due;
         if (rc == STORE_OK && awaits_ack(c, seq) != NULL && remark_on(c, REMARK_KEPT, seq).a == 0)
@@ -120,7 +121,7 @@ static int64_t dead_letter_expiring_deliveries(struct consumer *c, int64_t now, 
 void expire_undelivered(struct consumer *c, int64_t now, unsigned budget)
 {
     int64_t next = now + RETRY, again = expire_redeliveries(c, now, budget);
-    again = least(again, dead_letter_expiring_deliveries(c, now, budget));
+    again = least(again, expire_unacked_messages(c, now, budget));
     if (c->lasts.loading || order_building(c) || !count_new(c))
         budget = 0;
     for (; budget > 0 && dead_letters_count(c) < DYING_MAX; budget--) {

@@ -1,6 +1,5 @@
-/* figures.h: the numbers of a consumer's info, for monitoring that needs no JSON.
- *
- * Owner thread: the stream's. */
+/* figures.h: a consumer's positions and counts as a struct, for monitoring without JSON. Call the functions
+ * on the stream's thread. */
 #ifndef JETSTREAM_CONSUMER_FIGURES_H
 #define JETSTREAM_CONSUMER_FIGURES_H
 
@@ -15,10 +14,11 @@ struct consumer_figures {
     bool is_unread;         /* No client receives the consumer's messages. */
 };
 
-/* These return what consumer_monitor_info_write and consumer_follower_info_write show. */
+/* These return the numbers that consumer_monitor_info_write and consumer_follower_info_write write as JSON.
+ */
 struct consumer_figures consumer_monitor_figures(struct consumer *, int64_t now);
 struct consumer_figures consumer_follower_figures(const struct consumer_config *,
                                                   const struct consumer_state *);
-void consumer_write_order_and_dead_letters(struct codec_json_writer *, struct consumer *);
+void consumer_write_midge_info(struct codec_json_writer *, struct consumer *);
 
 #endif

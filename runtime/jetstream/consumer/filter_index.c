@@ -116,9 +116,9 @@ static bool is_gt(slice token)
     return token.len == 1 && token.ptr[0] == '>';
 }
 
-/* Returns the node at which a pattern ends, and sets *list to the list for that pattern's holders. With `add`
+/* Returns the trie node at which the pattern ends, and sets *list to the pattern's list of owners. With `add`
  * it creates missing nodes, and otherwise returns NULL if one is missing. */
-static struct node *walk(struct filter_index *x, slice pattern, bool add, struct holder ***list)
+static struct node *find_pattern_node(struct filter_index *x, slice pattern, bool add, struct holder ***list)
 {
     struct node *n = x->root;
     slice rest = pattern.len == 0 ? SLICE_LIT(">") : pattern, token;
@@ -143,7 +143,7 @@ static struct node *walk(struct filter_index *x, slice pattern, bool add, struct
 void filter_index_add(struct filter_index *x, slice pattern, void *owner)
 {
     struct holder **list, *h = must_malloc(sizeof(*h));
-    struct node *n = walk(x, pattern, true, &list);
+    struct node *n = find_pattern_node(x, pattern, true, &list);
     *h = (struct holder){*list, owner};
     *list = h;
     n->uses++;
@@ -152,7 +152,7 @@ void filter_index_add(struct filter_index *x, slice pattern, void *owner)
 void filter_index_remove(struct filter_index *x, slice pattern, void *owner)
 {
     struct holder **at;
-    struct node *n = walk(x, pattern, false, &at);
+    struct node *n = find_pattern_node(x, pattern, false, &at);
     while (n != NULL && *at != NULL && (*at)->owner != owner)
         at = &(*at)->next;
     if (n == NULL || *at == NULL)

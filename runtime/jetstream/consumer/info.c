@@ -66,14 +66,14 @@ static struct consumer_position passed_position(const struct consumer_state *s)
                                       : s->delivered;
 }
 
-/* A removed message that stays pending only to block its ordering key does not count. */
-static uint64_t shown_ack_pending(const struct consumer_state *s)
+/* The result omits removed messages that stay pending only to block their ordering keys. */
+static uint64_t num_ack_pending_for_info(const struct consumer_state *s)
 {
     const uint64_t unacked = consumer_state_unacked(s), gone = remarks_of(&s->remarks, REMARK_GONE)->count;
     return unacked > gone ? unacked - gone : 0;
 }
 
-static struct consumer_figures consumer_figures_of(const struct consumer *c, bool monitors)
+static struct consumer_figures current_figures(const struct consumer *c, bool monitors)
 {
     const struct consumer_state *s = state_of(c);
     return (struct consumer_figures){.delivered = monitors && c->sink->decided != NULL ? passed_position(s)
@@ -81,7 +81,7 @@ static struct consumer_figures consumer_figures_of(const struct consumer *c, boo
                                      .floor = shown_floor(s, c->settings.order_by),
                                      .last_delivery = c->last_delivery,
                                      .last_ack = c->last_ack,
-                                     .ack_pending = shown_ack_pending(s),
+                                     .ack_pending = num_ack_pending_for_info(s),
                                      .redelivered = c->config.max_deliver == 1 ? 0 : s->redelivered.count,
                                      .waiting = (uint64_t)c->waiting.count,
                                      .pending = num_pending_at_most(c)};
@@ -94,7 +94,7 @@ struct consumer_figures consumer_follower_figures(const struct consumer_config *
                                      .floor = shown_floor(s, consumer_settings_of(c).order_by),
                                      .last_delivery = STORE_TIME_NONE,
                                      .last_ack = STORE_TIME_NONE,
-                                     .ack_pending = shown_ack_pending(s),
+                                     .ack_pending = num_ack_pending_for_info(s),
                                      .redelivered = s->redelivered.count,
                                      .pending = s->waiting};
 }
@@ -120,14 +120,14 @@ static void refresh_consumer_for_info(struct consumer *c, int64_t now)
 struct consumer_figures consumer_monitor_figures(struct consumer *c, int64_t now)
 {
     refresh_consumer_for_info(c, now);
-    struct consumer_figures f = consumer_figures_of(c, true);
+    struct consumer_figures f = current_figures(c, true);
     f.is_unread = awaits_reset(c) || is_unread(c, now);
     f.missed = consumer_missed_message_count(c);
     f.oldest_waiting = consumer_oldest_unacked_timestamp(c);
     return f;
 }
 
-static void put_order_and_dead_letter_info(struct codec_json_writer *w, struct consumer *c, bool monitors)
+static void put_midge_info(struct codec_json_writer *w, struct consumer *c, bool monitors)
 {
     if (is_ordered(c))
         order_write(w, c, !monitors);
@@ -135,9 +135,9 @@ static void put_order_and_dead_letter_info(struct codec_json_writer *w, struct c
         dead_letters_write(w, c);
 }
 
-void consumer_write_order_and_dead_letters(struct codec_json_writer *w, struct consumer *c)
+void consumer_write_midge_info(struct codec_json_writer *w, struct consumer *c)
 {
-    put_order_and_dead_letter_info(w, c, true);
+    put_midge_info(w, c, true);
 }
 
 /* Writes the fields of put_progress as they were before the first delivery. */
@@ -165,7 +165,7 @@ static void write_info_fields(struct codec_json_writer *w, struct consumer *c, s
     if (begins)
         put_beginning(w, c);
     else
-        put_progress(w, consumer_figures_of(c, monitors));
+        put_progress(w, current_figures(c, monitors));
     put_cluster(w, cluster);
     if (c->bound)
         codec_json_put_bool(w, "push_bound", true);
@@ -176,7 +176,7 @@ static void write_info_fields(struct codec_json_writer *w, struct consumer *c, s
     js_time_put(w, "ts", wall_of(c, now));
     if (c->config.priority_groups.count > 0)
         put_group(w, c);
-    put_order_and_dead_letter_info(w, c, monitors);
+    put_midge_info(w, c, monitors);
     warnings_write(w, c);
 }
 
@@ -185,7 +185,7 @@ void consumer_info_write(struct codec_json_writer *w, struct consumer *c, slice 
     write_info_fields(w, c, cluster, now, true, false, false);
     if (c->config.sourcing && c->flow.replies > 0) /* Only source/rival.c reads this field. */
         codec_json_put_uint(w, "midge_replies", c->flow.replies);
-    push_probe_mirror_or_source(c, now);
+    push_probe_if_consumer_is_in_use(c, now);
     c->is_new = false;
 }
 

@@ -1,9 +1,9 @@
 /* key_index.h: the pending messages of a consumer that orders by key, grouped by their keys.
  *
- * A message is *out* (delivered, and not settled) or *waiting*. A key is *ready* when it has a waiting
- * message and fewer than `limit` out, and *blocked* when it has a waiting message and is not ready. Keys are
- * 64-bit hashes. A key exists while it has a message, so memory follows the number of pending messages: about
- * 50 bytes for each, and 80 for each key. Every operation takes logarithmic time.
+ * A message is *out* (delivered, but unfinished) or *waiting*. A key is *ready* when it has a waiting message
+ * and fewer than `limit` out, and *blocked* when it has a waiting message and is not ready. Keys are 64-bit
+ * hashes. A key exists while it has a message, so memory follows the number of pending messages: about 50
+ * bytes for each, and 80 for each key. Every operation takes logarithmic time.
  *
  * One owner thread. Zeroed memory with a `limit` is an empty index. */
 #ifndef JETSTREAM_KEY_INDEX_H

@@ -23,8 +23,9 @@ struct replacement {
     enum store_rc rc;
 };
 
-/* The subject's last ordinary message takes its place, unless it was redriven for this consumer. */
-static bool replace_redriven_in_last_per_subject(void *ctx, uint64_t seq, slice consumer, slice subject)
+/* If the redriven copy `seq` is in the consumer's last_per_subject list, adds the subject's last original
+ * message. The copy stays in the list only if it was redriven for this consumer. */
+static bool add_last_non_redriven_message(void *ctx, uint64_t seq, slice consumer, slice subject)
 {
     struct replacement *r = ctx;
     struct store_lasts *list = &r->c->lasts.list;
@@ -34,8 +35,8 @@ static bool replace_redriven_in_last_per_subject(void *ctx, uint64_t seq, slice 
         return true;
     enum store_rc rc = store_load(store, seq, &m);
     if (rc == STORE_OK)
-        rc = dead_copy_rewind_to_non_redriven_msg(
-            store, (struct store_filter){.subjects = &subject, .count = 1}, &m);
+        rc = dead_copy_find_last_not_redriven(store, (struct store_filter){.subjects = &subject, .count = 1},
+                                              &m);
     if (rc == STORE_OK && m.seq >= list->from)
         seqset_insert(&list->seqs, m.seq);
     r->rc = rc == STORE_NOT_FOUND ? STORE_OK : rc;
@@ -54,8 +55,8 @@ static enum store_rc load_step(struct consumer *c)
     struct replacement copies = {c, STORE_OK};
     l->is_listed = rc == STORE_OK;
     if (l->is_listed && c->stream->each_copy != NULL &&
-        !c->stream->each_copy(c->stream->owner, l->list.from, l->list.through,
-                              replace_redriven_in_last_per_subject, &copies))
+        !c->stream->each_copy(c->stream->owner, l->list.from, l->list.through, add_last_non_redriven_message,
+                              &copies))
         rc = copies.rc;
     for (const struct seqmap_entry *e = seqmap_after(remarked(c, REMARK_NOT_LAST), 0);
          rc == STORE_OK && e != NULL; e = seqmap_after(remarked(c, REMARK_NOT_LAST), e->key))

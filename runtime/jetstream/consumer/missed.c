@@ -1,6 +1,6 @@
-/* Counts the messages that a limit of the stream has removed before the consumer had finished them.
- * problems.c reports them. A consumer with dead letters also logs them, at most once a minute, because it
- * promises that no job gets lost. */
+/* Counts the messages that a stream limit removed before the consumer finished them. problems.c reports them.
+ * A consumer with midge.dead_letter also logs them, at most once a minute, because its user expects to lose
+ * no message. */
 #include "jetstream/consumer/consumer_private.h"
 
 #include "jetstream/consumer/missed_undo.h"
@@ -38,9 +38,9 @@ static bool is_replaced_value(const struct consumer *c)
            on.msgs >= (uint64_t)s->max_msgs_per_subject;
 }
 
-/* Adds the messages to the count of missed ones. `are_lost` is false if a client may still finish them.
- * Returns the level at which to log them, or 0 for no line. */
-static int count(struct consumer *c, uint64_t messages, bool are_lost, int64_t now)
+/* Adds `messages` to the count of missed messages. `are_lost` is false if a client may still ack them.
+ * Returns the level at which to log them, or 0 to log nothing. */
+static int add_missed_messages(struct consumer *c, uint64_t messages, bool are_lost, int64_t now)
 {
     struct missed *m = &c->missed;
     const bool warns = !is_replaced_value(c);
@@ -66,27 +66,28 @@ static bool is_first_delivery_awaiting_ack(const struct consumer *c, uint64_t se
 static bool is_unfinished(const struct consumer *c, uint64_t seq)
 {
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
-    if (e != NULL) /* A held or redriven message has a dead letter, and a removed one was counted. */
+    if (e != NULL) /* Skip messages with a dead letter, and those counted already (REMARK_GONE). */
         return !consumer_is_held(e->b) && remark_on(c, REMARK_REDRIVEN, seq).a == 0 &&
                remark_on(c, REMARK_GONE, seq).a == 0;
     return (seq >= c->next && seq > state_of(c)->lasts_through) ||
            (keeps_interest(c) && redeliveries_of(c, seq) > 0);
 }
 
-/* Returns whether the removal counts as a missed message. A rollback may have undone it already. */
-static bool is_removed_before_ack(const struct consumer *c, uint64_t seq)
+/* Returns whether the message was removed before the consumer finished it, and no rollback has restored it.
+ */
+static bool counts_as_missed(const struct consumer *c, uint64_t seq)
 {
     slice subject;
     return should_count_missed_messages(c) && is_unfinished(c, seq) &&
            (c->stream->lost_from == 0 || store_subject_at(c->stream->store, seq, &subject) != STORE_OK);
 }
 
-bool missed_count_includes_message(const struct consumer *c, uint64_t seq)
+bool missed_is_removal_counted(const struct consumer *c, uint64_t seq)
 {
-    return c->stream->evicted && is_removed_before_ack(c, seq) && !is_replaced_value(c);
+    return c->stream->evicted && counts_as_missed(c, seq) && !is_replaced_value(c);
 }
 
-void missed_subtract_restored(struct consumer *c, uint64_t messages)
+void missed_uncount_restored_messages(struct consumer *c, uint64_t messages)
 {
     struct missed *m = &c->missed;
     const uint64_t first = store_trusted_first(c->stream->store);
@@ -98,14 +99,14 @@ void missed_subtract_restored(struct consumer *c, uint64_t messages)
         m->lost_at = 0;
 }
 
-void missed_count_removed_message(struct consumer *c, uint64_t seq, int64_t now)
+void missed_add_removed_message(struct consumer *c, uint64_t seq, int64_t now)
 {
-    if (!is_removed_before_ack(c, seq))
+    if (!counts_as_missed(c, seq))
         return;
     const uint64_t before = c->missed.count;
     if (seq > c->missed.through && seq < store_trusted_first(c->stream->store))
         c->missed.through = seq;
-    int level = count(c, 1, keeps_interest(c) || !is_first_delivery_awaiting_ack(c, seq), now);
+    int level = add_missed_messages(c, 1, keeps_interest(c) || !is_first_delivery_awaiting_ack(c, seq), now);
     if (seq >= c->next)
         undo_record_missed_messages(c, c->missed.count - before);
     if (level > 0)
@@ -114,9 +115,10 @@ void missed_count_removed_message(struct consumer *c, uint64_t seq, int64_t now)
                      (unsigned long long)seq, (unsigned long long)c->missed.without_letter);
 }
 
-/* The subjects of the removed messages are unknown, so at most the consumer's undelivered count is added.
- * Without filters, that count includes the messages that num_pending does not cover yet. */
-void missed_count_before_first_sequence(struct consumer *c, int64_t now)
+/* Counts the unfinished messages below the stream's first sequence as missed. Their subjects are gone, so
+ * each undelivered sequence counts, but no more in all than the consumer had left to deliver. Without
+ * filters, that number includes the sequences after c->counted. */
+void missed_count_below_first_seq(struct consumer *c, int64_t now)
 {
     if (!should_count_missed_messages(c))
         return;
@@ -124,7 +126,7 @@ void missed_count_before_first_sequence(struct consumer *c, int64_t now)
     const struct seqmap *pending = &state_of(c)->pending;
     for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL && e->key < first;
          e = seqmap_after(pending, e->key))
-        missed_count_removed_message(c, e->key, now);
+        missed_add_removed_message(c, e->key, now);
     const uint64_t from = c->next > c->missed.through ? c->next : c->missed.through + 1;
     const uint64_t backlog =
         c->ahead + (filter_of(c).count == 0 && first > c->counted ? first - c->counted : 0);
@@ -134,8 +136,8 @@ void missed_count_before_first_sequence(struct consumer *c, int64_t now)
         return;
     c->missed.through = first - 1;
     const uint64_t before = c->missed.count;
-    int level = count(c, messages, true, now);
-    if (c->stream->evicted) /* Removals that a new leader finds are durable, and need no undo. */
+    int level = add_missed_messages(c, messages, true, now);
+    if (c->stream->evicted) /* Else the removals predate this leader, and no rollback can undo them. */
         undo_record_missed_messages(c, c->missed.count - before);
     if (level > 0)
         consumer_log(c, level,
@@ -143,17 +145,17 @@ void missed_count_before_first_sequence(struct consumer *c, int64_t now)
                      (unsigned long long)from, (unsigned long long)first - 1);
 }
 
-/* Under interest or work queue retention, acks just before a crash can also explain missing messages. So they
- * count as missed only if nothing was delivered for max_age, and are reported as a problem only if nothing
- * was stored for that long either. */
-void missed_count_expired_while_leaderless(struct consumer *c, int64_t now)
+/* Counts as missed the messages that max_age removed while the consumer had no leader. In an interest stream
+ * or work queue, an ack just before a crash may be the cause instead. So such a consumer counts them only if
+ * it delivered nothing for max_age, and reports a problem only if nothing was stored either. */
+void missed_add_expired_while_leaderless(struct consumer *c, int64_t now)
 {
     const struct consumer_state *s = state_of(c);
     struct store_state st;
     const int64_t max_age = c->stream->config->max_age, expired = wall_of(c, now) - span(max_age);
     if (max_age <= 0 || (keeps_interest(c) && (s->delivered_at > expired || c->created > expired)))
         return;
-    missed_count_before_first_sequence(c, now);
+    missed_count_below_first_seq(c, now);
     store_state(c->stream->store, &st);
     if (keeps_interest(c) && st.last_ts > expired)
         c->missed.lost_at = 0;

@@ -149,10 +149,10 @@ static enum found find_new(struct consumer *c, struct candidate *m, int64_t now)
         c->next = c->gap.before;
     enum store_rc rc = store_next(c->stream->store, filter_of(c), c->next, &m->msg, NULL);
     if (rc == STORE_OK && m->msg.seq <= visible)
-        return undo_must_hide_unsynced_removal(c, m->msg.seq, now) ? FOUND_WAIT : FOUND;
+        return undo_must_delay_send_for_removal(c, m->msg.seq, now) ? FOUND_WAIT : FOUND;
     if (rc != STORE_OK && rc != STORE_EOF)
         return wait_after_failed_read(c, rc, now);
-    if (undo_must_hide_unsynced_removal(c, visible + 1, now))
+    if (undo_must_delay_send_for_removal(c, visible + 1, now))
         return FOUND_WAIT;
     c->next = visible + 1;
     if (rc == STORE_EOF) {

@@ -1,12 +1,12 @@
 /* Ordering by key (docs/workers.md).
  *
- * The consumer reads its stream in order. A message whose key is not free is *parked*: it becomes pending
- * with the mark CONSUMER_WAITING in place of a delivery time, and the consumer reads on. So the floor,
- * retention, backups and replicas treat it like any pending message, and that mark is all that is stored.
+ * The consumer reads its stream in order. A message whose key is busy is *parked*: it becomes pending with
+ * CONSUMER_WAITING in place of a delivery time, and the consumer reads on. Nothing else is stored for it, so
+ * the ack floor, retention, backups and replicas treat it like any pending message.
  *
- * The state has only the keys of delivered messages (REMARK_KEY), which may leave the stream while a worker
- * has them. The leader builds a key_index by reading every pending message, in steps, whenever c->order is
- * NULL. It delivers nothing new until that is done, and a lack of memory only drops the index. */
+ * Keys are stored only for delivered messages (REMARK_KEY), which may leave the stream while a client has
+ * them. Whenever c->order is NULL, the leader builds a key_index by reading every pending message, in steps.
+ * It delivers nothing new until that is done. An allocation failure only drops the index. */
 #include "jetstream/consumer/consumer_private.h"
 
 #include "base/hash.h"
@@ -17,7 +17,7 @@
 
 #define FREED_SLOTS 256
 #define SAVE_POLL   (MS / 2)
-/* A REMARK_KEY holds a key's hash and its seed. The seed is short, because each delivery logs it. */
+/* The masks for an ordering key's hash and for its seed. The seed is short, as each delivery stores it. */
 #define KEY_MASK  STORE_SEQUENCE_MAX
 #define SEED_MASK INT32_MAX
 
@@ -29,7 +29,7 @@ struct order {
     bool stalled; /* the store cannot give the next pending message for now */
     /* The next message would have to be parked, but midge.look_ahead messages are parked already. */
     bool full;
-    /* For each key, modulo FREED_SLOTS: the state's count of changes when a message last released the key. */
+    /* Indexed by key % FREED_SLOTS: the consumer store's write position when the key last became free. */
     uint64_t freed_at[FREED_SLOTS];
 };
 
@@ -112,13 +112,13 @@ static enum found out_of_memory(struct consumer *c, int64_t now)
     return FOUND_WAIT;
 }
 
-/* Creates an empty key index. After an update that removed midge.order_by, the messages that are still parked
- * share one key without a limit. */
-static void begin(struct consumer *c)
+/* Creates an empty key index. After an update has removed midge.order_by, the index only drains the waiting
+ * messages: they all get the same key, which has no limit on messages in flight. */
+static void create_key_index(struct consumer *c)
 {
     c->order = must_calloc(1, sizeof *c->order);
     c->sink->random(c->ctx, &c->order->seed, sizeof c->order->seed);
-    /* The key of a message that has left the stream is known only by its hash. */
+    /* Reuse the stored seed, because the key of a removed message cannot be hashed again. */
     const struct seqmap_entry *known = seqmap_after(remarked(c, REMARK_KEY), 0);
     c->order->seed = known != NULL ? (uint64_t)known->b : c->order->seed & SEED_MASK;
     for (size_t i = 0; i < FREED_SLOTS && state_of(c)->delivered.consumer > 0; i++)
@@ -146,7 +146,7 @@ static enum found build(struct consumer *c, int64_t now)
 {
     struct store_msg m;
     if (c->order == NULL)
-        begin(c);
+        create_key_index(c);
     struct order *o = c->order;
     const struct seqmap_entry *e = o->complete ? NULL : seqmap_after(&state_of(c)->pending, o->read_through);
     o->complete = e == NULL;
@@ -175,7 +175,7 @@ static enum found build(struct consumer *c, int64_t now)
         return FOUND_WAIT;
     }
     if (rc == STORE_NOT_FOUND && is_delivered && remark_on(c, REMARK_GONE, seq).a != 0)
-        return FOUND_GONE; /* The next step indexes this message by its stored key. */
+        return FOUND_GONE; /* The next call indexes this message by the key hash in its REMARK_KEY. */
     o->read_through = seq;
     if (rc == STORE_NOT_FOUND)
         return FOUND_GONE;
@@ -286,7 +286,7 @@ static enum found read_next_or_park(struct consumer *c, struct candidate *m, int
     return c->order->full ? FOUND_FULL : park(c, m, now);
 }
 
-static enum found find_message_with_free_key(struct consumer *c, struct candidate *m, int64_t now)
+static enum found find_message_with_unblocked_key(struct consumer *c, struct candidate *m, int64_t now)
 {
     enum found found = build(c, now);
     if (found != FOUND)
@@ -304,11 +304,12 @@ static enum found find_message_with_free_key(struct consumer *c, struct candidat
     return FOUND_WAIT;
 }
 
-/* Holds a message until the ack that has freed its key is saved. Otherwise a crash would redeliver the
- * earlier message while a client has this one. A replicated consumer waits for its Raft commit instead. */
+/* Finds the next message whose ordering key is free, and delays it until the ack that has freed the key is
+ * durable. Otherwise a crash would redeliver the previous message of that key while a client has this one. A
+ * replicated consumer waits for its Raft commit instead. */
 enum found order_find(struct consumer *c, struct candidate *m, int64_t now)
 {
-    enum found found = find_message_with_free_key(c, m, now);
+    enum found found = find_message_with_unblocked_key(c, m, now);
     if (found != FOUND ||
         c->order->freed_at[m->key % FREED_SLOTS] <= consumer_store_progress(c->store).durable)
         return found;

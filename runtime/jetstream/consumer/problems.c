@@ -65,7 +65,7 @@ static bool is_next_message_older_than(const struct consumer *c, int64_t time)
     return rc == STORE_AGAIN || (rc == STORE_OK && next.ts < time);
 }
 
-void consumer_inherit_problems(struct consumer *c, int64_t followed, int64_t now)
+void consumer_inherit_old_leader_problems(struct consumer *c, int64_t followed, int64_t now)
 {
     const struct consumer_state *s = state_of(c);
     const struct seqmap_entry *oldest = seqmap_after(&s->pending, 0);
@@ -166,7 +166,7 @@ static void report_withheld_message(const struct consumer *c, struct finding abo
                        entry != NULL ? entry : "");
 }
 
-/* Limits retention removes messages by design, so there only a consumer in use reports missed messages. */
+/* Under limits retention removals are normal, so missed messages are reported only for a consumer in use. */
 static void report_missed_messages(const struct consumer *c, int64_t now, struct finding about,
                                    const struct finding_sink *sink)
 {
@@ -225,7 +225,7 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
         find_late_acks(c, about, sink);
 }
 
-/* Each problem that consumer_find_problems reports needs one of these conditions to be false. */
+/* Keep this in step with consumer_find_problems: it must return false whenever a problem is possible. */
 bool consumer_can_skip_problem_scan(const struct consumer *c)
 {
     const struct consumer_state *s = state_of(c);
@@ -234,7 +234,7 @@ bool consumer_can_skip_problem_scan(const struct consumer *c)
            !c->config.sourcing;
 }
 
-void consumer_bind_skip_scan_flag(struct consumer *c, bool *is_calm)
+void consumer_register_skip_scan_flag(struct consumer *c, bool *is_calm)
 {
     c->is_calm = is_calm;
     *is_calm = consumer_can_skip_problem_scan(c);
@@ -259,7 +259,7 @@ int64_t consumer_oldest_unacked_timestamp(struct consumer *c)
     if (pending == NULL && num_pending(c) == 0)
         return STORE_TIME_NONE;
     store_state(c->stream->store, &st);
-    /* Reuse the cached result if the consumer has not moved. Repeated reads would keep a block cached. */
+    /* Reuse the last result if the consumer has not moved. Rereading would keep a block in the cache. */
     if (pending != NULL ? c->oldest.seq == pending->key
                         : c->oldest.seq >= st.first && c->oldest.seq >= c->next &&
                               c->oldest.next == c->next && st.num_deleted == 0)

@@ -136,7 +136,7 @@ static bool admit_no_wait(struct consumer *c, const struct consumer_request *r, 
 /* A client that mistakes seconds for nanoseconds must not keep a thread busy. */
 #define HEARTBEAT_MIN (NS_PER_SECOND / 1000)
 
-static void put_deny_entries(slice hdr, struct codec_out *out)
+static void append_denied_subjects_from_hdr(slice hdr, struct codec_out *out)
 {
     for (slice value;
          hdr.len > 0 && codec_headers_get_unchecked(hdr, SLICE_LIT(UNFINISHED_DENIED_HEADER), &value);) {
@@ -149,10 +149,10 @@ static void put_deny_entries(slice hdr, struct codec_out *out)
 static struct request *make_request(const struct codec_pull *p, const struct consumer_request *asked,
                                     int64_t now)
 {
-    enum { DENIED_MAX = 2048 }; /* bytes of deny entries; servers send fewer */
+    enum { DENIED_MAX = 2048 }; /* bytes of the deny list in a pull's headers; api/screen.c adds fewer */
     uint8_t room[DENIED_MAX];
     struct codec_out out = codec_out_on(room, sizeof room);
-    put_deny_entries(asked->hdr, &out);
+    append_denied_subjects_from_hdr(asked->hdr, &out);
     const slice reply = asked->reply, denied = codec_out_ok(&out) ? codec_out_slice(&out) : SLICE_LIT("> ");
     struct request *r = must_calloc(1, sizeof *r + reply.len + p->group.len + denied.len);
     r->denied =
@@ -181,24 +181,24 @@ static struct request *make_request(const struct codec_pull *p, const struct con
     return r;
 }
 
-/* Makes the pull wait until this replica is known to be current, because a lagging one could deliver messages
- * that a confirmed purge, delete or rollup has removed. Expiry and heartbeats go on meanwhile. Tickets are
- * based on the clock, so that those of an earlier engine are lower. */
-static void hold_pull_until_replica_is_current(struct consumer *c, struct request *r, int64_t now)
+/* Makes the pull wait until this replica is known to be current. A lagging replica could deliver messages
+ * that a confirmed purge, delete or rollup has removed. The pull still expires and gets heartbeats. Tickets
+ * come from the clock, so that they exceed any that an earlier instance of the consumer has issued. */
+static void hold_pull_if_replica_may_lag(struct consumer *c, struct request *r, int64_t now)
 {
     c->last_ticket = c->last_ticket < now ? now : c->last_ticket + 1;
     if (c->sink->check_replica != NULL && c->sink->check_replica(c->ctx, c->last_ticket))
         r->ticket = c->last_ticket;
 }
 
-void consumer_on_replica_current(struct consumer *c, int64_t ticket)
+void consumer_on_replica_up_to_date(struct consumer *c, int64_t ticket)
 {
     c->checked_ticket = ticket > c->checked_ticket ? ticket : c->checked_ticket;
     make_ready(c);
 }
 
 /* A consumer's first pulls may exceed the memory budget, so that clients can drain a full server. */
-static bool has_memory(const struct consumer *c, slice reply)
+static bool has_memory_for_pull(const struct consumer *c, slice reply)
 {
     enum { FEW_REQUESTS = 8, REQUEST_BYTES = 512 };
     return c->waiting.count < FEW_REQUESTS ||
@@ -217,10 +217,10 @@ static void queue_request(struct consumer *c, const struct consumer_request *ask
     if (!admit_no_wait(c, asked, p, now))
         return;
     struct request *r = make_request(p, asked, now);
-    if (has_memory(c, asked->reply) && waiting_add(c, r)) {
+    if (has_memory_for_pull(c, asked->reply) && waiting_add(c, r)) {
         r->worker = client_id_of_pull_request(c, asked);
         if (!asked->late || !p->no_wait)
-            hold_pull_until_replica_is_current(c, r, now);
+            hold_pull_if_replica_may_lag(c, r, now);
         used(c, now);
         make_ready(c);
         return;
@@ -267,7 +267,7 @@ static void cancel(struct consumer *c, slice target, int64_t now)
     used(c, now);
 }
 
-static bool requests_unfinished_list(slice hdr)
+static bool requests_list_of_pending_msgs(slice hdr)
 {
     slice level;
     return codec_headers_get_unchecked(hdr, SLICE_LIT(UNFINISHED_LEVEL_HEADER), &level) &&
@@ -281,8 +281,8 @@ void consumer_pull(struct consumer *c, const struct consumer_request *r, int64_t
         cancel(c, slice_from(r->data, sizeof PULL_CANCEL - 1), now);
     else if (r->reply.len == 0)
         cancel(c, pull_cancel_target(r->data), now);
-    else if (r->hdr.len > 0 && requests_unfinished_list(r->hdr))
-        unfinished_reply_with_message_list(c, r, now);
+    else if (r->hdr.len > 0 && requests_list_of_pending_msgs(r->hdr))
+        unfinished_send_message_list(c, r, now);
     else if (!is_push(c) && r->hdr.len > 0 && level_is_too_high(r->hdr))
         (void)refuse(c, r->reply, "412 Required Api Level");
     else

@@ -29,7 +29,7 @@
  * leaves in a write of its own. In one compressed block or TLS record with the messages, it would arrive
  * together with the probe. */
 #define HEAD_START (10 * MS)
-/* With ack policy flow_control, the consumer requests the acks of its deliveries after this time. */
+/* With ack policy flow_control, the consumer requests acks at most this long after a delivery. */
 #define ACK_DELAY FLOW_HEARTBEAT_MIN
 
 static void set_flow_window(struct consumer *c, int64_t bytes);
@@ -78,7 +78,7 @@ void consumer_continue_heartbeats(struct consumer *c, int64_t now)
     set_timer(c, TIMER_HEARTBEAT, now + (left > soon ? left : soon));
 }
 
-/* Returns false unless the consumer feeds a mirror. It may fill *st with the store's state. */
+/* Returns whether the consumer feeds a mirror and has sent every message. If so, *st is the store's state. */
 static bool mirror_has_all_messages(const struct consumer *c, struct store_state *st)
 {
     if (!c->config.sourcing || js_metadata_get(&c->config.metadata, "_nats.mirror.stream").len == 0)
@@ -117,7 +117,7 @@ static bool withholds_heartbeat(const struct consumer *c)
            c->config.ack_policy != CONSUMER_ACK_FLOW_CONTROL;
 }
 
-void push_heartbeat_to_mirror(struct consumer *c, int64_t now)
+void push_send_mirror_heartbeat_if_due(struct consumer *c, int64_t now)
 {
     struct store_state st;
     if (!c->config.sourcing || c->config.idle_heartbeat <= 0 || now < c->flow.report_at || c->flow.open ||
@@ -128,7 +128,7 @@ void push_heartbeat_to_mirror(struct consumer *c, int64_t now)
     c->flow.report_at = now + span(c->config.idle_heartbeat);
 }
 
-void push_delay_heartbeat(struct consumer *c, int64_t now)
+void push_restart_heartbeat_timer(struct consumer *c, int64_t now)
 {
     const struct consumer_config *k = &c->config;
     c->flow.awaits_pause = k->ack_policy == CONSUMER_ACK_FLOW_CONTROL && k->idle_heartbeat > ACK_DELAY;
@@ -218,8 +218,8 @@ static void resize_window(struct consumer *c, int64_t own, int64_t took, unsigne
     set_flow_window(c, window < FLOW_WINDOW_MAX ? window : FLOW_WINDOW_MAX);
 }
 
-/* Returns the part of a round trip that is known to be a wait in a queue. */
-static int64_t known_queueing_delay(const struct flow *f, int64_t took)
+/* Returns the part of the round-trip time `took` that is certainly queueing delay. */
+static int64_t queueing_delay_in_round_trip(const struct flow *f, int64_t took)
 {
     return took - (f->fastest < LONGEST_PATH ? f->fastest : LONGEST_PATH);
 }
@@ -228,9 +228,9 @@ static void end_probe(struct consumer *c, int64_t now)
 {
     struct flow_probe *p = &c->flow.probe;
     int64_t own = now - p->asked_at - p->first_took, half = c->flow.window / 2;
-    /* On a path with a long round trip the window may double twice, because it has few chances to grow. */
+    /* With a long round trip the flow control window is resized rarely, so it may quadruple at once. */
     bool is_far = p->first_took > REMOTE_QUEUEING &&
-                  known_queueing_delay(&c->flow, p->first_took) < REMOTE_QUEUEING / 2;
+                  queueing_delay_in_round_trip(&c->flow, p->first_took) < REMOTE_QUEUEING / 2;
     unsigned doublings = is_far ? 2 : 1;
     p->open = false;
     if (p->between > 0 && p->between < half) /* Usually half of the window follows a request. */
@@ -255,9 +255,9 @@ static void adapt_window(struct consumer *c, int64_t took, int64_t now)
         set_flow_window(c, f->window >= FLOW_WINDOW_MAX / 2 ? FLOW_WINDOW_MAX : f->window * 2);
         return;
     }
-    int64_t queued = known_queueing_delay(f, took);
-    /* Even the fastest reply may have waited behind other traffic. Only a probe tells such queueing from a
-     * long round trip. */
+    int64_t queued = queueing_delay_in_round_trip(f, took);
+    /* Even the fastest reply may have been queued behind other traffic. Only a probe (a second flow control
+     * request) can tell queueing delay from a long round trip. */
     f->queued = queued >= REMOTE_QUEUEING / 2 || took > REMOTE_QUEUEING;
     if (f->probe.open && f->probe.first_took == 0)
         f->probe.first_took = took;
@@ -288,14 +288,15 @@ static void request_flow_control(struct consumer *c, int64_t now)
     send_flow_request(c, c->flow.id);
 }
 
-void push_probe_mirror_or_source(struct consumer *c, int64_t now)
+void push_probe_if_consumer_is_in_use(struct consumer *c, int64_t now)
 {
     if (c->config.sourcing && c->config.ack_policy == CONSUMER_ACK_FLOW_CONTROL && c->bound && !c->flow.open)
         request_flow_control(c, now);
 }
 
-/* Returns true if a consumer with the flow control ack policy must request acks now. An idle consumer
- * requests them by its timer, but steady deliveries postpone that. */
+/* Returns true if a consumer with the flow control ack policy must now send a flow control request, whose
+ * reply acks its deliveries. A timer sends one when deliveries pause, but never fires while they are steady.
+ */
 static bool acks_are_due(const struct consumer *c, int64_t now)
 {
     const struct consumer_config *k = &c->config;
@@ -320,8 +321,9 @@ void count_flow(struct consumer *c, size_t size, int64_t now)
     int64_t between = f->bytes - f->asked;
     if (f->queued && !f->probe.open && window_is_full(c) &&
         (between >= f->window / 4 || (int64_t)size > f->window)) {
-        /* A late probe finds the link's queue partly drained, and would underestimate the queueing. So it is
-         * timed from no later than HEAD_START after the first flow control request. */
+        /* A second flow control request, the probe, measures the network time of the bytes sent since the
+         * first. If the probe is sent late, some of them have already arrived, so its recorded send time is
+         * at most HEAD_START after the first request. */
         int64_t from = now < f->asked_at + HEAD_START ? now : f->asked_at + HEAD_START;
         f->probe = (struct flow_probe){.asked_at = from, .between = between, .open = true};
         send_flow_request(c, f->probe.id);
@@ -451,16 +453,18 @@ void reset_pace(struct consumer *c, int64_t now)
     c->rate_at = now;
 }
 
-uint64_t stream_epoch_fingerprint(const struct consumer *c)
+uint64_t stream_raft_history_fingerprint(const struct consumer *c)
 {
     return c->stream->epochs.newest + (uint64_t)c->stream->epochs.group;
 }
 
-/* A midge stream that sources this one must reconnect after its durable consumer was opened, and after a new
- * leader epoch. It thus learns of the origin's restart before it copies more (stream/runs.h). */
+/* Returns whether the consumer must send nothing until the midge mirror or source that reads it reconnects.
+ * That holds after a durable consumer was reopened or the stream's replicas have restarted (epochs.h), so
+ * that the reader checks for a rollback before it gets more messages (stream/runs.h). */
 static bool must_wait_for_source_reconnect(const struct consumer *c)
 {
-    return ((!c->was_attached && !c->config.direct) || c->attached_epoch != stream_epoch_fingerprint(c)) &&
+    return ((!c->was_attached && !c->config.direct) ||
+            c->attached_epoch != stream_raft_history_fingerprint(c)) &&
            js_metadata_get(&c->config.metadata, OWNER_KEY).len > 0 &&
            js_metadata_get(&c->config.metadata, "_nats.src.stream").len > 0;
 }

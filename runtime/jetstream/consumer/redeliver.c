@@ -55,7 +55,7 @@ static void schedule_ack_check(struct consumer *c, int64_t at)
 void rebuild_ack_timeouts(struct consumer *c, int64_t at)
 {
     const struct seqmap *pending = &state_of(c)->pending;
-    enable_problem_scans(c); /* An undo can bring pending messages back. */
+    enable_problem_scans(c); /* A rollback can restore pending messages, which a scan may report. */
     due_heap_free(&c->due);
     if (pending->count == 0 || c->config.ack_wait <= 0)
         return;

@@ -2,21 +2,20 @@
  *
  * A redrive reads the dead-letter stream through the JetStream API, one letter at a time:
  *
- *   1. It makes the message pending again with the mark CONSUMER_REDRIVING, if the stream still has it.
+ *   1. It makes the message pending again in the state CONSUMER_REDRIVING, if the stream still has it.
  *      Otherwise it stores the letter in the stream, addressed to this consumer (dead_copy.h).
  *   2. It deletes the letter. The owner sends that request only after step 1 is committed.
- *   3. When the request ends, the marked messages become CONSUMER_WAITING and are delivered like any other.
+ *   3. When the request ends, those pending messages become CONSUMER_WAITING and can be delivered.
  *
- * A repeated request therefore delivers nothing twice: a marked message does not go out while its letter
- * exists, and a stored one has a message id. A request that reaches the end of the dead-letter stream also
- * performs step 3 for the marks that an interrupted one has left, and looks at the held messages that have no
- * letter. Deleting a letter discards its job, and the consumer cannot tell that from a letter that a limit
- * has removed. So those messages stay held unless the request has `without_letter`.
+ * A repeated request therefore delivers nothing twice: a CONSUMER_REDRIVING message is not delivered while
+ * its letter exists, and a stored one has a message ID. A request that reaches the end of the dead-letter
+ * stream also performs step 3 for any interrupted request. CONSUMER_HELD messages without a letter stay held,
+ * because a user may have deleted the letter to discard the job, unless the request has `without_letter`.
  *
- * A marked message keeps its age and its place, so a limit of its stream may remove it at any moment. In such
- * a stream the letter is *kept*: step 2 waits until the message is finished. A *cleanup*, which is a redrive
- * without a client, then deletes the letter. The confirmation of the message's ack waits for that, so a
- * cleanup also runs between two letters of a redrive. */
+ * A redriven message keeps its age and its sequence, so a limit of its stream may remove it at any moment. In
+ * such a stream the letter is *kept*: step 2 waits until the message is finished. A *cleanup*, which is a
+ * redrive without a client, then deletes the letter. The confirmation of the message's ack waits for that, so
+ * a cleanup also runs between two letters of a redrive. */
 #include "jetstream/consumer/consumer_private.h"
 
 #include "base/hash.h"
@@ -42,12 +41,11 @@
 struct body {
     void *memory;
     slice key, stream, domain;
-    slice
-        reason; /* If it is not empty, only the dead letters that dead_copy_has_reason accepts are wanted. */
+    slice reason; /* If not empty, selects dead letters by dead_copy_has_reason. */
     uint64_t start_seq, end_seq, max;
     bool has_key;        /* The empty key is a key like any other. */
     bool unverified;     /* The client also wants the dead letters that lack this consumer's signature. */
-    bool without_letter; /* The client also wants the held messages whose dead letters are gone. */
+    bool without_letter; /* Also redrive the CONSUMER_HELD messages whose dead letters are gone. */
 };
 static const struct codec_json_field body_rows[] = {
     CODEC_JSON_FIELD_HAS(struct body, key, has_key, "key", CODEC_JSON_T_STRING, KEEP),
@@ -134,7 +132,7 @@ enum step {
     STEP_FIND,    /* awaits the name of the dead-letter stream */
     STEP_END,     /* awaits the dead-letter stream's last sequence and configuration */
     STEP_GET,     /* awaits the next letter */
-    STEP_REREAD,  /* waits for this stream's store or for a cleanup, and then gets the letter `at` */
+    STEP_REREAD,  /* waits for a disk read or an interrupting redrive, then gets letter `at` again */
     STEP_STORE,   /* awaits the PubAck of this stream */
     STEP_DELETE,  /* awaits the letter's deletion */
     STEP_UNSEEN,  /* Iterates over the held messages that have no dead letter. */
@@ -157,10 +155,10 @@ struct redrive {
     int64_t until;
     uint64_t acknowledged; /* The message of the current dead letter if a late ack has finished it, or 0. */
     uint64_t done, left, skipped;
-    uint64_t without_letter; /* The held messages that stay held, because their dead letters are gone. */
+    uint64_t without_letter; /* How many messages stay CONSUMER_HELD because their dead letters are gone. */
     /* The reason why the last dead letter that counts in `left` could not be redriven. */
     const char *why_left;
-    struct redrive *interrupted; /* the redrive that resumes after this cleanup, or NULL */
+    struct redrive *interrupted; /* If this is a cleanup: the redrive that resumes after it, or NULL. */
     bool is_refused;             /* the dead-letter stream has refused a request, and would do so again */
 };
 
@@ -180,7 +178,7 @@ static bool forget_spent(struct consumer *c, uint64_t first, uint64_t last, int6
     return any;
 }
 
-/* Frees the running request or cleanup. The redrive that it has interrupted takes its place. */
+/* Frees the running redrive or cleanup. If it has interrupted another redrive, that one resumes. */
 static void free_running_redrive(struct consumer *c)
 {
     struct redrive *r = c->redrive;
@@ -284,7 +282,7 @@ static void finish(struct consumer *c, const struct js_failure *failure, bool mo
                      (unsigned long long)remarked(c, REMARK_SPENT)->count, failure->text);
     const bool has_failed = failure != NULL && is_cleanup(c->redrive);
     redriven_send_delayed_ack_replies(c, has_failed && c->redrive->is_refused);
-    if (has_failed && c->redriven != NULL) /* The waiting clients get no reply, and repeat their acks. */
+    if (has_failed && c->redriven != NULL) /* Drop the delayed ack replies. The clients repeat their acks. */
         buf_free(&c->redriven->unconfirmed);
     free_running_redrive(c);
     if (c->redrive != NULL || remarked(c, REMARK_SPENT)->count > 0)
@@ -428,7 +426,8 @@ static void delete_letter(struct consumer *c, int64_t now)
     call_api(c, STEP_DELETE, "MSG.DELETE.", &w, now);
 }
 
-/* Begins to delete the dead letters of finished messages, which interrupts the running redrive. */
+/* Begins to delete the dead letters whose messages have since been acknowledged or otherwise finished. A
+ * running redrive pauses until that is done. */
 static void begin_cleanup(struct consumer *c, int64_t now)
 {
     struct redrive *r = must_malloc(sizeof *r);
@@ -534,7 +533,7 @@ static void count_redriven(struct consumer *c)
 }
 
 /* Returns true if a limit may remove a message, or a power cut may lose one that was not synced yet. */
-static bool can_stream_lose_messages(const struct consumer *c)
+static bool can_limit_or_crash_drop_messages(const struct consumer *c)
 {
     const struct stream_config *s = c->stream->config;
     return !store_syncs_each_commit(c->stream->store) || s->max_age > 0 || s->allow_msg_ttl ||
@@ -547,13 +546,13 @@ static int64_t id_hash(const struct dead_letter_view *v)
     return (int64_t)(hash_bytes(v->id, 0) >> 1);
 }
 
-/* Deletes the dead letter of a message that is still in its stream, or keeps it if the stream could lose the
- * message. At most one dead letter is kept for each message. */
-static void keep_or_delete(struct consumer *c, const struct dead_letter_view *v, int64_t now)
+/* Handles a redriven dead letter whose original is still in its stream. The letter is deleted, unless a limit
+ * or a crash could yet remove the original. At most one letter is kept for each message. */
+static void keep_or_delete_dead_letter(struct consumer *c, const struct dead_letter_view *v, int64_t now)
 {
     struct redrive *r = c->redrive;
     const struct seqmap_entry *e = seqmap_get(remarked(c, REMARK_KEPT), v->seq);
-    if (!can_stream_lose_messages(c) || (e != NULL && e->b != id_hash(v))) {
+    if (!can_limit_or_crash_drop_messages(c) || (e != NULL && e->b != id_hash(v))) {
         delete_letter(c, now);
         return;
     }
@@ -616,11 +615,12 @@ static void redrive_letter(struct consumer *c, const struct dead_letter_view *v,
     } else if (exists && e == NULL && will_pass_over(c, v)) {
         pass_letter(c, "the consumer has yet to read the last message of each subject", now);
     } else if (exists && !given_up && (e != NULL || v->seq >= c->next)) {
-        keep_or_delete(c, v, now); /* after a reset or a redrive the consumer delivers the message anyway */
+        keep_or_delete_dead_letter(
+            c, v, now); /* after a reset or a redrive the consumer delivers the message anyway */
     } else if (exists && v->seq <= state_of(c)->delivered.stream && (given_up || !keeps_interest(c))) {
         if (mark_redriving(c, v->seq,
                            now)) /* with other retentions, a settled message is about to be removed */
-            keep_or_delete(c, v, now);
+            keep_or_delete_dead_letter(c, v, now);
     } else {
         store_again(c, v, l, now);
     }
@@ -649,8 +649,8 @@ static bool delete_if_finished(struct consumer *c, uint64_t seq, const struct de
     return cleanup;
 }
 
-/* A letter is trusted if it comes from this consumer, or from a publisher that this domain has authorized to
- * write it (targets_allow_dead_letter). */
+/* A dead letter is trusted if this consumer has signed it, if this domain has checked its publisher
+ * (targets_allow_dead_letter), or if the request has `unverified`. */
 static bool is_dead_letter_trusted(const struct consumer *c, const struct letter *l)
 {
     const struct redrive *r = c->redrive;
@@ -742,7 +742,7 @@ static bool is_full(const struct refusal *r)
 }
 
 /* Returns true if the error is permanent: the dead-letter stream is gone, or denies deletes. */
-static bool is_lasting(const struct refusal *r)
+static bool is_permanent_refusal(const struct refusal *r)
 {
     return r->err_code == JS_ERR_STREAM_NOT_FOUND || r->err_code == JS_ERR_STREAM_SEALED ||
            (r->err_code == JS_ERR_STREAM_MSG_DELETE_FAILED &&
@@ -752,7 +752,7 @@ static bool is_lasting(const struct refusal *r)
 static void take_reply(struct consumer *c, const struct api_reply *a, int64_t now)
 {
     struct redrive *r = c->redrive;
-    r->is_refused = a->has_error && is_lasting(&a->error);
+    r->is_refused = a->has_error && is_permanent_refusal(&a->error);
     if (r->step == STEP_GET &&
         (a->error.err_code == JS_ERR_NO_MESSAGE_FOUND || a->message.seq > r->body.end_seq))
         end_letters(c, now);

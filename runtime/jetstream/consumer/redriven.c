@@ -45,7 +45,8 @@ void redriven_finished(struct consumer *c, uint64_t seq, int64_t now)
 
 void redriven_removed(struct consumer *c, uint64_t seq, bool may_finish, int64_t now)
 {
-    /* The REMARK_KEPT records of removed messages would pile up without acks, so their number is bounded. */
+    /* Forget the message's dead letter, unless a late ack may still delete it and few such records are kept.
+     */
     if (!may_finish || remarked(c, REMARK_KEPT)->count > state_of(c)->pending.count + LATE_ACKS_MAX)
         (void)remark(c, (struct remark){.kind = REMARK_KEPT, .key = seq}, now);
     if (c->redriven != NULL)
@@ -69,7 +70,7 @@ uint64_t redriven_dead_letter_sequence(const struct consumer *c, uint64_t seq)
     uint64_t kept = remark_on(c, REMARK_KEPT, seq).a;
     if (kept != 0 || spent->count == 0 || awaits_ack(c, seq) != NULL)
         return kept;
-    const struct seqmap_entry *e = seqmap_after(spent, 0); /* The client may be repeating its ack. */
+    const struct seqmap_entry *e = seqmap_after(spent, 0); /* After an ack, it may await deletion. */
     while (e != NULL && e->a != seq)
         e = seqmap_after(spent, e->key);
     return e != NULL ? e->key : 0;
@@ -79,7 +80,7 @@ bool redriven_delay_ack_reply(struct consumer *c, uint64_t letter, uint64_t seq,
 {
     if (remark_on(c, REMARK_SPENT, letter).a == 0)
         return false;
-    if (c->redrive == NULL) /* A client waits for this deletion, so it skips the delay after a failure. */
+    if (c->redrive == NULL) /* A client is waiting, so start the cleanup now, without the retry delay. */
         set_timer(c, TIMER_REDRIVE, CONSUMER_NOW);
     redriven_open(c);
     struct byte_buf *list = &c->redriven->unconfirmed;
@@ -101,7 +102,7 @@ void redriven_send_delayed_ack_replies(struct consumer *c, bool all)
         uint64_t letter = take_u64(&r), seq = take_u64(&r);
         slice reply = take_bytes(&r, take_uv(&r));
         if (all || remark_on(c, REMARK_SPENT, letter).a == 0)
-            confirm_ack(c, reply, seq);
+            send_ack_confirmation(c, reply, seq);
         else
             buf_bytes(&c->redriven->unconfirmed, begin, (size_t)(r.p - begin));
     }

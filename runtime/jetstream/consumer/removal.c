@@ -40,7 +40,7 @@ uint64_t consumer_needs_none_through(const struct consumer *c)
  * Unless the policy is explicit, an ack would settle other messages too. With flow control the log gets no
  * entry, and followers keep the record until a later ack passes it, or until they lead and call check_floor.
  */
-static void drop_delivery_state_of_message(struct consumer *c, uint64_t seq, slice reason, int64_t now)
+static void forget_pending_message(struct consumer *c, uint64_t seq, slice reason, int64_t now)
 {
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
     uint64_t dseq = e != NULL ? e->a : 0, again = redeliveries_of(c, seq);
@@ -71,7 +71,7 @@ static void drop_delivery_state_of_message(struct consumer *c, uint64_t seq, sli
 static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
 {
     if (!order_keep_removed_message_pending(c, seq, now))
-        drop_delivery_state_of_message(c, seq, reason, now);
+        forget_pending_message(c, seq, reason, now);
 }
 
 bool drop_pending_message_if_removed(struct consumer *c, uint64_t seq, int64_t now)
@@ -86,7 +86,7 @@ bool drop_pending_message_if_removed(struct consumer *c, uint64_t seq, int64_t n
         (void)remark(c, (struct remark){.kind = REMARK_GONE, .key = seq}, now);
         return false;
     }
-    drop_delivery_state_of_message(c, seq, SLICE_LIT("Unacknowledged message was deleted"), now);
+    forget_pending_message(c, seq, SLICE_LIT("Unacknowledged message was deleted"), now);
     return true;
 }
 
@@ -118,7 +118,7 @@ static enum store_rc check_message_exists(struct store *store, uint64_t seq, str
     return seq < deleted->first ? STORE_OK : store_subject_at(store, seq, &subject);
 }
 
-static void clear_removed_flag_of_restored_msgs(struct consumer *c, int64_t now)
+static void clear_wrong_gone_remarks(struct consumer *c, int64_t now)
 {
     const struct seqmap_entry *e;
     struct store_range deleted = {0};
@@ -180,7 +180,7 @@ static bool is_counted(const struct consumer *c, uint64_t seq)
 void consumer_removed(struct consumer *c, uint64_t seq, int64_t now)
 {
     if (c->stream->evicted)
-        missed_count_removed_message(c, seq, now);
+        missed_add_removed_message(c, seq, now);
     if (seq >= c->next)
         undo_note_position(c);
     if (seq <= state_of(c)->lasts_through)
@@ -199,7 +199,7 @@ void check_floor(struct consumer *c, int64_t now)
     uint64_t first = c->unchecked_from;
     c->unchecked_from = UINT64_MAX;
     if (first != UINT64_MAX)
-        clear_removed_flag_of_restored_msgs(c, now);
+        clear_wrong_gone_remarks(c, now);
     forget_missing(c, first, UINT64_MAX, SLICE_LIT("Message deleted by stream limits"), now);
 }
 
@@ -298,7 +298,7 @@ void consumer_purged(struct consumer *c, slice filter, uint64_t first, uint64_t 
 void consumer_removed_unknown(struct consumer *c, int64_t now)
 {
     if (c->stream->evicted)
-        missed_count_before_first_sequence(c, now);
+        missed_count_below_first_seq(c, now);
     forget_missing(c, 1, UINT64_MAX, SLICE_EMPTY, now);
     skip_removed(c, 0, false, now);
     count_restart(c);
@@ -308,7 +308,7 @@ void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)
 {
     uint64_t delivered = consumer_store_state(c->store)->delivered.stream;
     undo_removals(c, now);
-    clear_removed_flag_of_restored_msgs(c, now);
+    clear_wrong_gone_remarks(c, now);
     if (c->config.opt_start_seq > last) /* the consumer was meant to start past the stream's end */
         last = c->config.opt_start_seq - 1;
     if (remark_on(c, REMARK_RESET, REMARK_ONLY).a > last)

@@ -36,7 +36,7 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), m->msg.seq, m->count,
                                      stamp_of(c, now)};
     bool kept = decide(c, &e, now);
-    if (c->sink->decided == NULL && remarked(c, REMARK_UNSENT)->count > 0) /* from when it had replicas */
+    if (c->sink->decided == NULL && remarked(c, REMARK_UNSENT)->count > 0) /* Clear what replication left. */
         (void)remark(c, (struct remark){.kind = REMARK_UNSENT, .key = m->msg.seq}, now);
     bool is_first = m->count == 1 && m->counted;
     if (is_first && !kept)
@@ -57,20 +57,20 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
     return SENT;
 }
 
-/* Returns whether the stream would remove a message that was sent and then withheld: without explicit acks,
- * the delivery itself or a later ack finishes it. No deny entry applies to a mirror or source. */
+/* Returns whether the stream would remove a sent message that a deny list then drops. Without explicit acks,
+ * the delivery or a later ack acknowledges it. Deny lists do not apply to mirrors and sources. */
 static bool would_lose_withheld_message(const struct consumer *c)
 {
     return c->config.ack_policy != CONSUMER_ACK_EXPLICIT && keeps_interest(c) && !c->config.direct &&
            !c->config.sourcing;
 }
 
-/* Moves past a message that no subscriber or waiting pull may get. With acks it becomes pending, so that
- * another receiver can get it after the ack wait. */
-static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, const struct request *r,
-                                int64_t now)
+/* Moves past a message that all current receivers are denied. Unless the ack policy is none, the message
+ * becomes pending, so that another receiver can get it after ack_wait. */
+static enum sent skip_denied_message(struct consumer *c, const struct candidate *m, const struct request *r,
+                                     int64_t now)
 {
-    if (would_lose_withheld_message(c)) { /* The consumer waits for a receiver that may get it. */
+    if (would_lose_withheld_message(c)) { /* Wait for a receiver that is allowed the message. */
         workers_record_denied_delivery(c, &m->msg, r);
         (void)retry_later(c, now);
         return SENT_FULL;
@@ -85,7 +85,7 @@ static enum sent pass_forbidden(struct consumer *c, const struct candidate *m, c
     return sent == SENT ? SENT_ELSE : sent;
 }
 
-/* A client's server drops denied messages silently, so a push redelivery first checks the deny lists. */
+/* Receivers drop denied messages silently, so check deny lists before a redelivery or a possible loss. */
 static inline enum consumer_verdict deliver_to_sink(const struct consumer *c, const struct request *r,
                                                     slice reply, const struct store_msg *m, bool is_again)
 {
@@ -101,9 +101,9 @@ static inline enum consumer_verdict deliver_to_sink(const struct consumer *c, co
             : CONSUMER_TAKEN;
     if (v != CONSUMER_TAKEN)
         return v;
-    if (r == NULL || r->denied.len == 0 || r->is_checked || deny_entry_of(r, m->subject).len == 0)
+    if (r == NULL || r->denied.len == 0 || r->is_checked || find_deny_entry(r, m->subject).len == 0)
         return c->sink->deliver(c->ctx, &out);
-    if (c->sink->survey != NULL) /* With an empty `to`, the sink only counts it as withheld. */
+    if (c->sink->survey != NULL) /* With an empty `to`, the sink only counts the denied message. */
         (void)c->sink->survey(c->ctx, &(struct consumer_message){.subject = m->subject, .seq = m->seq}, 0);
     return CONSUMER_FORBIDDEN;
 }
@@ -116,13 +116,13 @@ static enum sent push(struct consumer *c, const struct candidate *m, const struc
         deliver_to_sink(c, NULL, reply, msg, m->count > 1 && !c->stream->traits.has_offline_readers);
     c->blocked = v == CONSUMER_BACKPRESSURE;
     if (v == CONSUMER_FORBIDDEN)
-        return pass_forbidden(c, m, NULL, now);
+        return skip_denied_message(c, m, NULL, now);
     if (v == CONSUMER_NO_INTEREST)
         set_timer(c, TIMER_READY, now + RETRY);
     if (v != CONSUMER_TAKEN)
         return SENT_WAIT;
     enum sent sent = record(c, m, now);
-    push_delay_heartbeat(c, now);
+    push_restart_heartbeat_timer(c, now);
     count_flow(c, to.len + reply.len + msg->hdr.len + msg->data.len, now);
     return sent;
 }
@@ -174,7 +174,7 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
         v = deliver_to_sink(c, r, reply, msg, false);
     }
     if (v == CONSUMER_FORBIDDEN)
-        return pass_forbidden(c, m, r, now);
+        return skip_denied_message(c, m, r, now);
     if (v == CONSUMER_BACKPRESSURE) {
         r->blocked = c->blocked = true;
         return SENT_ELSE;
@@ -206,7 +206,7 @@ static enum sent send_next(struct consumer *c, struct ack_text *text, int64_t no
     case FOUND:
         break;
     case FOUND_NONE:
-        push_heartbeat_to_mirror(c, now);
+        push_send_mirror_heartbeat_if_due(c, now);
         return SENT_NONE;
     case FOUND_FULL:
         return SENT_FULL;

@@ -87,8 +87,8 @@ static bool stop_iteration_at_first_match(void *, uint64_t, slice, slice)
     return false;
 }
 
-/* This applies to deliver policy `last`. */
-static enum store_rc move_start_before_redriven_messages(struct consumer *c, uint64_t *start)
+/* For deliver policy `last`: if *start is a redriven message, moves it to the previous original one. */
+static enum store_rc rewind_start_past_redriven(struct consumer *c, uint64_t *start)
 {
     struct store_msg m;
     if (c->stream->each_copy == NULL ||
@@ -96,17 +96,17 @@ static enum store_rc move_start_before_redriven_messages(struct consumer *c, uin
         return STORE_OK;
     enum store_rc rc = store_load(c->stream->store, *start, &m);
     if (rc == STORE_OK &&
-        (rc = dead_copy_rewind_to_non_redriven_msg(c->stream->store, filter_of(c), &m)) == STORE_OK)
+        (rc = dead_copy_find_last_not_redriven(c->stream->store, filter_of(c), &m)) == STORE_OK)
         *start = m.seq;
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
 
-static enum store_rc start_at_last(struct consumer *c, const struct store_state *st, uint64_t *start)
+static enum store_rc find_start_for_deliver_last(struct consumer *c, const struct store_state *st,
+                                                 uint64_t *start)
 {
     *start = st->last;
     enum store_rc rc = has_filter(c) ? adjust_start_to_filters(c, st, true, start) : STORE_OK;
-    if (rc == STORE_OK && !c->seeking &&
-        (rc = move_start_before_redriven_messages(c, start)) == STORE_AGAIN) {
+    if (rc == STORE_OK && !c->seeking && (rc = rewind_start_past_redriven(c, start)) == STORE_AGAIN) {
         c->seeking = true; /* seek_start continues when the block has been read. */
         *start = st->first;
         return STORE_OK;
@@ -122,7 +122,7 @@ static enum store_rc seek_last(struct consumer *c, uint64_t *start)
     if (rc == STORE_OK && *start > 1 &&
         (rc = store_prev(c->stream->store, filter_of(c), *start - 1, &m, NULL)) == STORE_OK)
         *start = m.seq;
-    return rc == STORE_OK ? move_start_before_redriven_messages(c, start) : rc == STORE_EOF ? STORE_OK : rc;
+    return rc == STORE_OK ? rewind_start_past_redriven(c, start) : rc == STORE_EOF ? STORE_OK : rc;
 }
 
 bool seek_start(struct consumer *c, int64_t now)
@@ -149,7 +149,7 @@ static enum store_rc start_of(struct consumer *c, const struct store_state *st, 
         *start = recovering ? 1 : st->first;
         return STORE_OK;
     case DELIVER_LAST:
-        return recovering ? STORE_UNAVAILABLE : start_at_last(c, st, start);
+        return recovering ? STORE_UNAVAILABLE : find_start_for_deliver_last(c, st, start);
     case DELIVER_LAST_PER_SUBJECT:
         return recovering ? STORE_UNAVAILABLE : last_of_each(c, st, start);
     case DELIVER_BY_START_TIME:
@@ -221,8 +221,8 @@ enum store_rc choose_start(struct consumer *c, int64_t now)
                                      .stream = c->next,
                                      .count = c->lasts.loading || c->lasts.left > 0 ? st.last : 0};
     rc = consumer_apply(c->store, &e, wall_of(c, now));
-    /* The stream's term is recorded now, because a replica that is about to be rolled back may close before
-     * the consumer's first turn (epochs.h). */
+    /* Record the stream's Raft term now, so that a rollback is detected (epochs.h) even if this replica
+     * closes before the first consumer_run. */
     const struct stream_epochs *epochs = &c->stream->epochs;
     if (rc != STORE_OK || epochs->group == 0 || epochs->log_term == 0 || c->config.direct)
         return rc;

@@ -23,8 +23,9 @@ static __attribute__((noinline)) void begin_ack_text(const struct consumer *c, s
     text->names = s.len;
 }
 
-/* Gives the ack subject's last number a leading zero, so that servers check it (account/grants.h). */
-static __attribute__((noinline)) slice mark_granted(struct ack_text *text, size_t len)
+/* Adds a leading zero to the ack subject's last number. That makes each server check whether the receiver's
+ * grants still allow this delivery (account/grants.h). */
+static __attribute__((noinline)) slice flag_ack_subject_for_check(struct ack_text *text, size_t len)
 {
     size_t at = len;
     for (; text->bytes[at - 1] != '.'; at--)
@@ -44,7 +45,8 @@ slice ack_subject(const struct consumer *c, const struct candidate *m, uint64_t 
                                                   .consumer_seq = next_delivery(c),
                                                   .timestamp = m->msg.ts,
                                                   .pending = pending});
-    return c->is_granted || c->has_granted_pulls ? mark_granted(text, s.len) : slice_make(text->bytes, s.len);
+    return c->is_granted || c->has_granted_pulls ? flag_ack_subject_for_check(text, s.len)
+                                                 : slice_make(text->bytes, s.len);
 }
 
 slice flow_subject(const struct consumer *c, uint8_t out[REPLY_MAX])

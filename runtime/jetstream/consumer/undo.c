@@ -46,7 +46,7 @@ struct undo_position {
     uint64_t mark, next;
     /* The number of the stream's sequences that have no message. Only a rollback lowers it. */
     uint64_t removed;
-    uint64_t missed; /* how many of the undelivered messages were counted as missed */
+    uint64_t missed; /* what the recorded removal added to the consumer's `missed` count (missed.c) */
 };
 
 static uint64_t removed_count(const struct consumer *c)
@@ -104,8 +104,9 @@ void undo_record_missed_messages(struct consumer *c, uint64_t messages)
         record_cursor_for_rollback(c, messages);
 }
 
-/* An undo record can also cover durable removals, so the result is capped at the restored messages. */
-static uint64_t count_missed_msgs_restored_by_rollback(const struct consumer *c)
+/* Returns how many messages the consumer has counted as missed (missed.c) that a rollback has put back into
+ * the stream. The result is at most the number of messages that were put back. */
+static uint64_t count_restored_by_rollback(const struct consumer *c)
 {
     const uint64_t removed = removed_count(c);
     uint64_t restored = 0;
@@ -143,9 +144,10 @@ void undo_note_start(struct consumer *c, uint64_t at, bool resumes)
     c->undo_start.next = at;
 }
 
-/* A mirror or source never rereads, so it must not learn of a gap before the removal is durable. Only a
- * client's delete or purge matters: undoing any other removal also undoes the later messages. */
-bool undo_must_hide_unsynced_removal(struct consumer *c, uint64_t seq, int64_t now)
+/* Returns whether delivery of `seq` to a mirror or source must wait until an earlier delete or purge is
+ * durable. A write error could restore the removed messages, and a mirror or source never goes back for them.
+ * Other removals, as by a limit, are safe: undoing one also drops the messages stored after it. */
+bool undo_must_delay_send_for_removal(struct consumer *c, uint64_t seq, int64_t now)
 {
     const struct consumer_config *k = &c->config;
     struct store_progress p;
@@ -239,7 +241,7 @@ void undo_note(struct consumer *c, uint64_t seq)
             remark_write(&remarks, &one);
     }
     const struct undo_record r = {p.written, consumer_state_tracked(state_of(c), seq), sizeof r + remarks.len,
-                                  false, missed_count_includes_message(c, seq)};
+                                  false, missed_is_removal_counted(c, seq)};
     if (buf_room(&c->undo, r.size) != NULL) {
         buf_bytes(&c->undo, &r, sizeof r);
         buf_slice(&c->undo, buf_view(&remarks));
@@ -261,7 +263,7 @@ static void restore_remarks(struct consumer *c, size_t at, int64_t now)
 void undo_removals(struct consumer *c, int64_t now)
 {
     bool complete = !c->undo.failed && !c->undo_positions.failed, any = false;
-    uint64_t not_missed = count_missed_msgs_restored_by_rollback(c);
+    uint64_t not_missed = count_restored_by_rollback(c);
     for (size_t at = 0; at < c->undo.len; at += record_at(c, at).size) {
         const struct consumer_tracked m = record_at(c, at).message;
         if (is_gone(c, m.sseq))
@@ -277,10 +279,10 @@ void undo_removals(struct consumer *c, int64_t now)
         any = true;
     }
     buf_free(&c->undo);
-    missed_subtract_restored(c, not_missed);
+    missed_uncount_restored_messages(c, not_missed);
     uint64_t start = corrected_start(c);
     undo_position(c, start);
-    if (c->begun.stream > state_of(c)->delivered.stream) /* The creation may still await its reply. */
+    if (c->begun.stream > state_of(c)->delivered.stream) /* Lower the start that a create reply shows. */
         c->begun = state_of(c)->delivered;
     if (c->config.deliver_policy == DELIVER_LAST && state_of(c)->delivered.consumer == 0)
         raise_start(c, start, now); /* The rollback may have restored a later matching message. */

@@ -1,4 +1,4 @@
-/* Lists a consumer's unfinished messages, and skips one or makes it a dead letter (unfinished.h).
+/* Lists a consumer's unfinished messages, and lets a client skip one or make it a dead letter (unfinished.h).
  *
  * A message is *unfinished* while it is pending or exhausted. A page of the list never waits for the disk: it
  * ends before a message that the store has to read first, and the client's next request finds it cached. */
@@ -18,10 +18,10 @@ enum {
     PAGE_DEFAULT = 100,
     PAGE_MAX = 1000,
     PAGE_BYTES = 256 << 10,
-    EXAMINED_MAX = 16384, /* the most messages that one request with a `state` examines */
+    EXAMINED_MAX = 16384, /* the most messages examined for a list request that filters by state */
     SUBJECT_MAX = 4096,   /* bytes; a longer subject is cut */
     BODY_MAX = 1024,
-    DENIED_MAX = 64, /* With more deny entries, no subject is shown. */
+    DENIED_MAX = 64, /* If the client has more deny entries, the list shows no subjects. */
 };
 
 enum state {
@@ -62,9 +62,9 @@ static struct codec_json_writer begin_reply(struct codec_out *out, const char *t
     return w;
 }
 
-/* Sends the reply once the state that it describes is saved or committed. If that fails, the client repeats
- * its request. */
-static void finish_and_send_reply(const struct consumer *c, slice to, struct codec_json_writer *w)
+/* Closes the JSON object, and sends it once the consumer's state is saved or committed. Frees the writer's
+ * buffer. If sending fails, the client repeats its request. */
+static void close_json_and_send_reply(const struct consumer *c, slice to, struct codec_json_writer *w)
 {
     codec_json_object_end(w);
     if (codec_out_ok(w->out) && to.len > 0)
@@ -96,7 +96,7 @@ struct page {
     size_t denied_count;
 };
 
-static void read_deny_entries(slice hdr, struct page *p)
+static void parse_denied_subject_headers(slice hdr, struct page *p)
 {
     const slice name = SLICE_LIT(UNFINISHED_DENIED_HEADER);
     for (slice value; hdr.len > 0 && codec_headers_get_unchecked(hdr, name, &value);) {
@@ -124,11 +124,11 @@ static bool read_page(const struct consumer_request *r, struct page *p, struct j
         p->only++;
     const bool is_known = p->only != NOT_UNFINISHED || b.state.len == 0;
     js_document_free(&body_table, &b);
-    read_deny_entries(r->hdr, p);
+    parse_denied_subject_headers(r->hdr, p);
     return is_known || js_fail(why, JS_ERR_BAD_REQUEST);
 }
 
-static bool is_denied(const struct page *p, slice subject)
+static bool is_subject_denied(const struct page *p, slice subject)
 {
     for (size_t i = 0; i < p->denied_count; i++) {
         if (codec_subject_matches(p->denied[i], subject))
@@ -137,7 +137,7 @@ static bool is_denied(const struct page *p, slice subject)
     return false;
 }
 
-/* Returns the first unfinished message after `seq`, or 0. */
+/* Returns the first message after `seq` that is pending or has a redelivery count, or 0. */
 static uint64_t next_unfinished(const struct consumer *c, uint64_t seq)
 {
     const struct seqmap_entry *pending = seqmap_after(&state_of(c)->pending, seq),
@@ -168,17 +168,16 @@ static void write_delivery_times_and_client(struct codec_json_writer *w, const s
         js_time_put(w, "since", sent);
     else if (state == DUE)
         js_time_put(w, "since", due <= wall_of(c, now) ? due : sent);
-    else if (delayed_at > 1 && delayed_at < INT64_MAX / NS_PER_SECOND) /* Release 0.6.0 records no time. */
+    else if (delayed_at > 1 && delayed_at < INT64_MAX / NS_PER_SECOND) /* 0.6.0 stored 1, not a time. */
         js_time_put(w, "since", (int64_t)delayed_at * NS_PER_SECOND);
     if (state != DUE && c->config.ack_wait > 0)
         js_time_put(w, "until", due);
-    workers_write_json_for_message(w, c, seq);
+    workers_write_client_json(w, c, seq);
 }
 
-/* Writes one entry of the list. Returns false, and writes nothing, if the store is still reading the message.
- */
-static bool put_message(struct codec_json_writer *w, const struct consumer *c, const struct page *p,
-                        uint64_t seq, enum state state, int64_t now)
+/* Writes one list entry. Returns false, and writes nothing, if the store is still reading the message. */
+static bool write_list_entry(struct codec_json_writer *w, const struct consumer *c, const struct page *p,
+                             uint64_t seq, enum state state, int64_t now)
 {
     struct store_msg m;
     const enum store_rc rc = store_load(c->stream->store, seq, &m);
@@ -186,7 +185,7 @@ static bool put_message(struct codec_json_writer *w, const struct consumer *c, c
         return false;
     codec_json_object(w);
     codec_json_put_uint(w, "stream_seq", seq);
-    if (rc == STORE_OK && !is_denied(p, m.subject))
+    if (rc == STORE_OK && !is_subject_denied(p, m.subject))
         codec_json_put_string(w, "subject", slice_first(m.subject, SUBJECT_MAX));
     if (rc == STORE_OK)
         js_time_put(w, "stored", m.ts);
@@ -200,9 +199,9 @@ static bool put_message(struct codec_json_writer *w, const struct consumer *c, c
     return true;
 }
 
-/* Writes the beginning of the ack subjects, in the short form or in the one with the domain. */
-static void put_ack_prefix(struct codec_json_writer *w, const struct consumer *c, const char *key,
-                           bool is_long)
+/* Writes the prefix of this consumer's ack subjects. With `is_long` it has the domain and account hash. */
+static void put_ack_subject_prefix(struct codec_json_writer *w, const struct consumer *c, const char *key,
+                                   bool is_long)
 {
     const struct consumer_stream *s = c->stream;
     const slice domain = ack_domain_token(s->domain);
@@ -221,10 +220,10 @@ static void put_page(struct codec_json_writer *w, const struct consumer *c, cons
     const size_t room = payload > 0 && payload / 2 < PAGE_BYTES ? (size_t)payload / 2 : PAGE_BYTES;
     uint64_t seq = next_unfinished(c, p->start_seq - 1), listed = 0;
     js_time_put(w, "ts", wall_of(c, now));
-    put_ack_prefix(w, c, "ack_prefix", c->stream->ack_v2);
+    put_ack_subject_prefix(w, c, "ack_prefix", c->stream->ack_v2);
     if (c->stream->domain.len > 0)
-        put_ack_prefix(w, c, "domain_ack_prefix", true);
-    workers_write_json_for_message(w, c, 0);
+        put_ack_subject_prefix(w, c, "domain_ack_prefix", true);
+    workers_write_client_json(w, c, 0);
     const uint64_t timed_out = oldest_message_past_ack_wait(c);
     if (timed_out != 0)
         codec_json_put_uint(w, "timed_out_seq", timed_out);
@@ -236,7 +235,7 @@ static void put_page(struct codec_json_writer *w, const struct consumer *c, cons
         const enum state state = state_of_message(c, seq);
         if (p->only != NOT_UNFINISHED && state != p->only)
             continue;
-        if (!put_message(w, c, p, seq, state, now))
+        if (!write_list_entry(w, c, p, seq, state, now))
             break;
         listed++;
     }
@@ -245,7 +244,7 @@ static void put_page(struct codec_json_writer *w, const struct consumer *c, cons
         codec_json_put_uint(w, "next_seq", seq);
 }
 
-void unfinished_reply_with_message_list(struct consumer *c, const struct consumer_request *r, int64_t now)
+void unfinished_send_message_list(struct consumer *c, const struct consumer_request *r, int64_t now)
 {
     struct page p = {.limit = 0};
     struct js_failure why = {0};
@@ -258,7 +257,7 @@ void unfinished_reply_with_message_list(struct consumer *c, const struct consume
         codec_json_key(&w, SLICE_LIT("error"));
         js_failure_write(&w, &why);
     }
-    finish_and_send_reply(c, r->reply, &w);
+    close_json_and_send_reply(c, r->reply, &w);
 }
 
 /* ---- skips and dead letters ---- */
@@ -267,9 +266,9 @@ struct outcome {
     const char *result, *description;
 };
 
-/* Returns why the message cannot be skipped or made a dead letter. The fields are NULL if it can. */
-static struct outcome why_cannot_skip_or_dead_letter(const struct consumer *c, uint64_t seq, enum state state,
-                                                     bool skips)
+/* Returns why the message cannot be skipped or made a dead letter, or a zeroed outcome if it can. */
+static struct outcome check_skip_or_dead_letter_request(const struct consumer *c, uint64_t seq,
+                                                        enum state state, bool skips)
 {
     if (state == NOT_UNFINISHED && seq >= c->next)
         return (struct outcome){"not_delivered", "the consumer has not reached the message"};
@@ -310,7 +309,7 @@ bool unfinished_skip_or_dead_letter(struct consumer *c, const struct consumer_re
     const enum state before = state_of_message(c, seq);
     struct outcome o = is_outdated
                            ? (struct outcome){"delivered_again", "the message has been delivered again"}
-                           : why_cannot_skip_or_dead_letter(c, seq, before, skips);
+                           : check_skip_or_dead_letter_request(c, seq, before, skips);
     bool has_changed = o.result == NULL;
     if (has_changed && skips) {
         acknowledge(c, 0, seq, now);
@@ -330,6 +329,6 @@ bool unfinished_skip_or_dead_letter(struct consumer *c, const struct consumer_re
     codec_json_put_string(&w, "description", slice_str(o.description));
     if (before != NOT_UNFINISHED)
         codec_json_put_string(&w, "previous_state", slice_str(state_names[before]));
-    finish_and_send_reply(c, r->reply, &w);
+    close_json_and_send_reply(c, r->reply, &w);
     return true;
 }

@@ -1,9 +1,9 @@
-/* unfinished.h: the protocol by which a client lists a consumer's unfinished messages, and skips one or makes
- * it a dead letter (docs/api.md).
+/* unfinished.h: the protocol by which a client lists a consumer's unfinished messages, skips one, or makes
+ * one a dead letter (docs/api.md).
  *
- * The requests use subjects that clients use anyway: the list is a pull request with UNFINISHED_LEVEL, and
- * the other two are payloads of an ack. So permissions, grants, imports and leaf nodes need no rule for them,
- * and a server that does not know them refuses or ignores them without a delivery. Any thread.
+ * The requests use subjects that clients use anyway: a pull request with UNFINISHED_LEVEL gets the list, and
+ * special ack payloads do the rest. So permissions, grants, imports and leaf nodes need no rule for them, and
+ * a server that does not know them refuses or ignores them without a delivery. Any thread.
  *
  * Tests: test_unfinished, test_consumer_growth, commands_why */
 #ifndef JETSTREAM_CONSUMER_UNFINISHED_H
@@ -16,13 +16,14 @@
 #define UNFINISHED_SKIP         "+SKIP"
 #define UNFINISHED_DEAD_LETTER  "+DEAD" /* A blank and a reason may follow. */
 
-/* The server of a requester, and each leaf connection on the way, adds one such header for each entry of its
- * subscribe deny list. The list omits the subjects that they match. A client's pull for messages has the
- * headers too, unless its list is long, and the consumer then sends it no message that they cover. It
- * passes such a message to its sink's `survey` with an empty `to`, so that the owner can count it. */
+/* The client's server, and each leaf connection on the path, adds this header once per entry of the subscribe
+ * deny list that applies to the client or to that connection. The list of unfinished messages omits the
+ * matching subjects. An ordinary pull also gets the headers, unless the deny list is too long. The consumer
+ * does not deliver a matching message to that pull, but passes it to sink->survey with an empty `to`, so that
+ * the owner can count it. */
 #define UNFINISHED_DENIED_HEADER "Midge-Denied"
-/* A client's server adds this header, with the value "CID SERVER ID", to a pull for another server. ID is the
- * beginning of the server's ID, because a server that has restarted uses its connection IDs again. */
+/* A client's server adds this header to a pull that goes to another server. The value is the connection ID,
+ * the server's name, and a prefix of the server's ID, because connection IDs repeat after a restart. */
 #define UNFINISHED_WORKER_HEADER "Midge-Worker"
 
 enum { /* bytes */

@@ -164,8 +164,8 @@ static int64_t check_absent(struct consumer *c, int64_t now)
 
 void waiting_refuse(struct consumer *c, struct request *r, const char *status)
 {
-    /* A withheld message only adds a header to the usual status. An error status would also end the pulls of
-     * less restricted clients that share the consumer. */
+    /* A withheld message adds only a header to the status that ends the pull anyway. An error status of its
+     * own would also end the pulls of less restricted clients that share the consumer. */
     const bool tells = r->denied.len > 0 && c->workers.deny_entry != NULL &&
                        is_withheld_by_deny_list(c, c->workers.withheld);
     answer(c, r->reply,

@@ -1,5 +1,5 @@
-/* Reports what keeps a consumer from doing what its user means. Settings that cannot work appear in the log
- * and in the consumer's info. */
+/* Warns of likely mistakes in a consumer's use. Settings that cannot work appear in the log and in the
+ * consumer's info. */
 #include "jetstream/consumer/consumer_private.h"
 
 #include "base/array.h"

@@ -1,8 +1,8 @@
-/* Remembers which connection has got each pending message, for the list of unfinished messages.
+/* Remembers which client got each pending message, for the list of unfinished messages.
  *
- * A delivery must stay cheap, so consecutive first deliveries to one client share a record, and an ack
- * touches nothing. Records of finished messages are dropped when their number has doubled. Nothing is stored:
- * a new leader does not know the workers of earlier deliveries, and neither does one that lacks memory. */
+ * To keep deliveries cheap, consecutive first deliveries to one client share a record, and an ack changes
+ * nothing. Records of finished messages are dropped whenever the number of records has doubled. The records
+ * are only in memory, so they are lost at a leader change, and on allocation failure. */
 #include "jetstream/consumer/consumer_private.h"
 
 #include "base/array.h"
@@ -15,7 +15,7 @@
 enum { SERVER_SHIFT = 56, SERVERS_MAX = 255, RANGES_MIN = 16, OTHERS_SPARE = 256, EXAMINED_MAX = 16384 };
 #define CID_MASK ((UINT64_C(1) << SERVER_SHIFT) - 1)
 
-static uint64_t make_client_connection_id(struct workers *w, slice server, uint64_t cid)
+static uint64_t encode_client_id(struct workers *w, slice server, uint64_t cid)
 {
     size_t i = 0;
     if (cid == 0 || cid > CID_MASK || server.len > UNFINISHED_SERVER_MAX)
@@ -40,12 +40,12 @@ uint64_t client_id_of_pull_request(struct consumer *c, const struct consumer_req
     if (c->config.ack_policy == CONSUMER_ACK_NONE || slice_starts(r->reply, SLICE_LIT("_R_.")))
         return 0;
     if (r->cid != 0)
-        return make_client_connection_id(&c->workers, r->server, r->cid);
+        return encode_client_id(&c->workers, r->server, r->cid);
     if (r->hdr.len == 0 || !codec_headers_get_unchecked(r->hdr, SLICE_LIT(UNFINISHED_WORKER_HEADER), &value))
         return 0;
     for (; at < value.len && value.ptr[at] >= '0' && value.ptr[at] <= '9' && cid <= CID_MASK; at++)
         cid = cid * 10 + (uint64_t)(value.ptr[at] - '0');
-    return make_client_connection_id(&c->workers, slice_from(value, at + 1), cid);
+    return encode_client_id(&c->workers, slice_from(value, at + 1), cid);
 }
 
 /* Drops the ranges without a pending message, except the last. */
@@ -68,7 +68,7 @@ static void add_range(struct consumer *c, struct worker_range range)
     if (w->count == w->cap) {
         drop_finished_ranges(w, &state_of(c)->pending);
         if (!ARRAY_RESERVE(w->ranges, w->cap, 2 * w->count + 1, RANGES_MIN)) {
-            workers_reset(c);
+            workers_forget_deliveries(c);
             return;
         }
     }
@@ -99,7 +99,7 @@ void workers_record_delivery_slow_path(struct consumer *c, uint64_t seq, bool is
     e->b = 0;
 }
 
-slice deny_entry_of(const struct request *r, slice subject)
+slice find_deny_entry(const struct request *r, slice subject)
 {
     for (slice rest = r->denied; rest.len > 0;) {
         const slice entry =
@@ -133,7 +133,7 @@ void workers_record_denied_delivery(struct consumer *c, const struct store_msg *
     }
     if (is_withheld_by_deny_list(c, w->withheld))
         return;
-    const slice entry = r != NULL ? deny_entry_of(r, m->subject) : SLICE_EMPTY;
+    const slice entry = r != NULL ? find_deny_entry(r, m->subject) : SLICE_EMPTY;
     w->withheld = m->seq;
     enable_problem_scans(c);
     free(w->deny_entry);
@@ -207,13 +207,13 @@ static void write_client_identity_json(struct codec_json_writer *w, const struct
     codec_json_object_end(w);
 }
 
-void workers_write_json_for_message(struct codec_json_writer *w, const struct consumer *c, uint64_t seq)
+void workers_write_client_json(struct codec_json_writer *w, const struct consumer *c, uint64_t seq)
 {
     write_client_identity_json(w, c, seq == 0 ? SLICE_LIT("last_worker") : SLICE_LIT("worker"),
                                seq == 0 ? c->workers.last.worker : find_client_of_pending_message(c, seq));
 }
 
-void workers_reset(struct consumer *c)
+void workers_forget_deliveries(struct consumer *c)
 {
     struct workers *w = &c->workers;
     free(w->ranges);
@@ -224,7 +224,7 @@ void workers_reset(struct consumer *c)
 
 void workers_free(struct consumer *c)
 {
-    workers_reset(c);
+    workers_forget_deliveries(c);
     for (size_t i = 0; i < c->workers.server_count; i++)
         free(c->workers.servers[i]);
     free(c->workers.servers);

@@ -172,8 +172,9 @@ static bool is_recorded(const struct walk *w, const char *dir)
     return false;
 }
 
-/* Adds `dir` (empty for the root) if it has account data, and then the accounts below it. An unlistable
- * directory in the root is added too, so that the caller sees the error. DEPTH_MAX bounds the recursion. */
+/* Adds `dir` (empty for the root) if it has account data, and then the accounts below it. A top-level
+ * directory that cannot be listed is also added, so that the caller sees the error. DEPTH_MAX bounds the
+ * recursion. */
 static void walk_dir(struct walk *w, const char *dir, unsigned depth)
 {
     char path[DISK_PATH_MAX];

@@ -32,8 +32,8 @@ enum store_rc adopt_list_add_stream(const struct store_root *, const struct asse
 /* Appends the entries of all streams in the store and of their consumers. Streams with several replicas are
  * included only if `replicas` is set. */
 enum store_rc adopt_list_scan(const struct store_root *, bool replicas, struct byte_buf *list);
-/* Takes the first stream's entries off `*rest`, which must not be empty. The caller frees `consumers.items`
- * in either case. */
+/* Takes the entries of one stream and its consumers off the front of `*rest`, which must not be empty, and
+ * fills the adopt_group with them. The caller frees its `consumers.items`. */
 void adopt_list_next(slice *rest, struct adopt_group *);
 
 /* A lookup of the entries of a list, into which it points. A zeroed index is empty. */

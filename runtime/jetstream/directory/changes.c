@@ -291,7 +291,7 @@ bool change_restore(struct store_change *c, const struct set_aside_item *item)
     if (!set_aside_root(c->root, item, dir, &inner) || !root_asset_path(&inner, &name, from) ||
         !root_asset_path(c->root, &name, to))
         return refuse(c, "the item's note is damaged");
-    /* An earlier attempt has restored the item, or its content was never set aside. */
+    /* The set-aside directory is gone if an earlier attempt has restored it, or it was never moved here. */
     if (root_lacks(c->root, from))
         return root_has(c->root, to) ? check(c, set_aside_discard(c->root, item))
                                      : refuse(c, "the item has no content any more");

@@ -1,11 +1,11 @@
 /* known_streams.h: records which file streams a single server has, so that a start can name a missing one.
  *
  * A stream's *entry* is the empty file KNOWN_STREAMS_DIR/ACCOUNT/STREAM. The server creates it whenever it
- * has opened the stream, without an fsync, and removes it durably before the stream's directory. An entry
- * only keeps a missing stream offline. So these functions log a failure, and the server goes on.
+ * has opened the stream, without an fsync, and removes it durably before the stream's directory. An entry's
+ * only purpose is to keep a missing stream offline, so these functions just log their failures.
  *
- * The directory's name lacks ROOT_OWN_PREFIX. So 0.3.0 deletes it as the Go server does, and their deletes of
- * streams cause no warning. root.h says who may call these functions. */
+ * The directory's name lacks ROOT_OWN_PREFIX. So the Go server and release 0.3.0 delete it, and a stream that
+ * they delete is not reported as missing. root.h says who may call these functions. */
 #ifndef JETSTREAM_DIRECTORY_KNOWN_STREAMS_H
 #define JETSTREAM_DIRECTORY_KNOWN_STREAMS_H
 

@@ -365,7 +365,7 @@ static bool former_key_path(const struct store_root *r, slice key, char path[DIS
 void owner_record_previous_encryption_key(const struct store_root *r)
 {
     char path[DISK_PATH_MAX];
-    if (former_key_path(r, r->keys.prev_key, path)) /* Without the file, the key counts as unknown. */
+    if (former_key_path(r, r->keys.prev_key, path)) /* On failure, a later start may call this key unknown. */
         (void)storage_write_at(r->disk, path, DISK_CREATE, 0, SLICE_EMPTY);
 }
 

@@ -69,8 +69,8 @@ bool owner_admits(const struct store_root *, const struct owner_survey *, const 
                   char err[OWNER_ERROR_MAX]);
 /* Records the configured `prev_key` as a former key of the store. */
 void owner_record_previous_encryption_key(const struct store_root *);
-/* Returns true if the store has encrypted streams, the configured keys open none of them, and `key` is no
- * former key either. Such a key may be mistyped, so that nobody could read what it encrypts. */
+/* Returns true if the store has encrypted streams, no configured key opens any of them, and `key` was never
+ * recorded as a former key. The key may then be mistyped, and data encrypted with it would be lost. */
 bool owner_encryption_key_is_unknown(const struct store_root *);
 /* Makes the store that of a server which owner_admits has admitted. On a full disk the record may stay
  * unwritten, which is no failure unless an adoption depends on it. It can be repeated after a crash. */

@@ -10,10 +10,11 @@ struct resealing {
     slice from, to; /* The accounts for which the keys were sealed, and are to be sealed. */
 };
 
-/* The account's name is part of the key that seals a key file. The nonce stays, because a block's cipher uses
- * it. A file that the old account's key does not open was sealed with the new key by an earlier attempt, or
- * is damaged. */
-static enum store_rc reseal(const struct resealing *p, const char *dir, const char *file, const char *context)
+/* Re-encrypts a key file, because the key that encrypts it depends on the account's name. The nonce stays,
+ * because a block's cipher uses it. If the old account's key does not open the file, an earlier attempt has
+ * re-encrypted it or it is damaged. */
+static enum store_rc reencrypt_key_file(const struct resealing *p, const char *dir, const char *file,
+                                        const char *context)
 {
     const struct store_root *r = p->root;
     char path[DISK_PATH_MAX];
@@ -53,10 +54,10 @@ static enum store_rc reseal_below(const struct resealing *p, const char *dir, co
         unsigned long block = strtoul(name, &end, 10);
         if (list.is_dir[i] && files_path(path, parent, name)) {
             snprintf(context, sizeof context, "%.*s.%s", ROOT_TEXT(stream), name);
-            rc = reseal(p, path, "meta.key", context);
+            rc = reencrypt_key_file(p, path, "meta.key", context);
         } else if (strncmp(end, ".key", 4) == 0) {
             snprintf(context, sizeof context, "%.*s:%lu", ROOT_TEXT(stream), block);
-            rc = reseal(p, parent, name, context);
+            rc = reencrypt_key_file(p, parent, name, context);
         }
     }
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
@@ -73,7 +74,7 @@ enum store_rc reseal_stream(const struct store_root *r, const struct asset_name 
     if (!root_asset_path(r, name, dir))
         return STORE_INVALID;
     snprintf(context, sizeof context, "%.*s", ROOT_TEXT(stream));
-    enum store_rc rc = reseal(p, dir, "meta.key", context);
+    enum store_rc rc = reencrypt_key_file(p, dir, "meta.key", context);
     if (rc == STORE_OK)
         rc = reseal_below(p, dir, "msgs", stream);
     struct store_keys keys = p->root->keys;

@@ -15,7 +15,7 @@
 #define VERSION        1
 #define FILE_MAX       (UINT64_C(1) << 30)
 #define DEPTH_MAX      8
-#define SHARED_ENTRIES 256        /* Several threads walk a directory with at least this many entries. */
+#define SHARED_ENTRIES 256        /* From this many entries on, a directory is walked by several threads. */
 #define DIRECTORY      UINT64_MAX /* The size that a directory's row has. */
 
 enum { HEAD = 1 + sizeof(uint64_t), ROW = 2 * sizeof(uint64_t) }; /* A row has a path's hash, and a size. */
@@ -129,7 +129,7 @@ struct walk {
     /* Gets each path below the root, a directory before its content. */
     void (*visit)(struct walk *, const char *path, uint64_t size);
     struct byte_buf rows;        /* The rows that add_row collects. */
-    unsigned threads;            /* How many threads may call add_row, each on a walk of its own. */
+    unsigned threads;            /* How many threads may call add_row, each with its own struct walk. */
     slice listed;                /* The rows of the `stopped` mark, with which compare_row compares. */
     size_t matches;              /* The number of listed files that were found with their recorded size. */
     struct leftovers *leftovers; /* The leftovers that compare_row collects. */
@@ -196,7 +196,7 @@ static enum store_rc walk_entries(struct walk *w, struct listing *l)
     return rc;
 }
 
-/* [any thread] Adds the rows of some directory entries to the shared result. */
+/* [any thread] Walks this thread's part of a directory, and appends its rows to l->walk. */
 static void *walk_directory_on_thread(void *listing)
 {
     struct listing *l = listing;
@@ -211,7 +211,7 @@ static void *walk_directory_on_thread(void *listing)
     return NULL;
 }
 
-/* DEPTH_MAX bounds the recursion. */
+/* Lists the directory and walks its entries, in parallel if many. DEPTH_MAX bounds the recursion. */
 static enum store_rc walk_dir(struct walk *w, const char *dir, unsigned depth)
 {
     char full[DISK_PATH_MAX];

@@ -40,8 +40,8 @@ enum store_rc run_marks_read(const struct store_root *, struct run_marks *);
 enum store_rc run_mark_running(const struct store_root *, uint64_t generation);
 /* Removes `running`, and fsyncs that. */
 enum store_rc run_mark_not_running(const struct store_root *);
-/* Writes the `stopped` file with the list of the store's files, which costs a stat for each. No thread may be
- * changing the files. Up to `threads` threads share the entries of a large directory. */
+/* Writes the `stopped` file, which lists the store's files and costs a stat for each. No thread may be
+ * changing the files. A large directory is walked by up to `threads` threads. */
 enum store_rc run_mark_stopped(const struct store_root *, uint64_t generation, unsigned threads);
 
 /* The paths of leftovers below the root, each followed by a NUL. A directory stands for all that it holds. */

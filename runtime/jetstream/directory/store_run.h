@@ -34,7 +34,7 @@ struct store_run {
     void (*found)(void *ctx, const struct copy_finding *);
     void (*warn)(void *ctx, const char *line); /* may be NULL */
     void *ctx;
-    unsigned threads; /* How many threads may list the files at the stop. With 0 only the caller does. */
+    unsigned threads; /* How many threads may list the store's files at shutdown; 0 means only the caller. */
     bool is_dry;      /* The disk keeps its changes in memory, so the journal is not copied. */
 
     uint64_t last_generation;

@@ -1,10 +1,9 @@
-/* stream_mark.h: records what a cluster member knows of a stream that the meta group's log does not have.
+/* stream_mark.h: marker files for what a cluster member knows about a stream but the meta group's log does
+ * not record, such as the end of a restore.
  *
- * That log has the beginning of a restore, but not its end. A mark is an empty file that is named after its
- * kind, the stream and the stream's creation time.
- *
- * The marks are read once and then kept in memory, so a query cannot fail. One
- * that cannot be written counts all the same, and is *owed* until stream_marks_save succeeds.
+ * A marker file ("mark" in this module) is empty, and is named after its kind, the stream and the stream's
+ * creation time. The files are read once and then cached, so a lookup cannot fail. A mark whose write fails
+ * is still set in memory, and is *owed* until stream_marks_save succeeds.
  *
  * Any thread that may wait for the disk. */
 #ifndef JETSTREAM_DIRECTORY_STREAM_MARK_H
@@ -17,7 +16,7 @@ enum stream_mark {
     MARK_CONSUMERS, /* The backup's consumers are not all assigned yet. */
     MARK_RESTORED,  /* Both are done. */
     MARK_AWAY,      /* This server's replica of the stream was on another volume or snapshot. */
-    MARK_PARTIAL,   /* This disk is an earlier snapshot, which may lack messages of the stream's only copy. */
+    MARK_PARTIAL,   /* The volume was rolled back, so the stream's only copy may lack messages. */
     MARK_HELD,      /* This volume has held the stream's only replica. */
     STREAM_MARKS
 };

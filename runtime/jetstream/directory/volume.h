@@ -1,10 +1,10 @@
 /* volume.h: the identity of a store directory, and the check that it is still in its place.
  *
  * A *volume ID* is eight random characters in VOLUME_FILE. It stays through restarts, `midge store rename`
- * and `midge store repair`. A snapshot or clone has the same ID. The Go server deletes the file, so another
- * ID shows that the data may be other data, and never that it is. The members of a cluster record each
- * other's IDs (raft_groups/volumes.c). The ID keys the digests of passwords (client/login_record.h), so only
- * the log may show it, and no reply does.
+ * and `midge store repair`. A snapshot or clone has the same ID. The Go server deletes the file, so a changed
+ * ID suggests different data but does not prove it. The members of a cluster record each other's IDs
+ * (raft_groups/volumes.c). The ID may be logged. It is the key for password digests (client/login_record.h),
+ * so no client may get it.
  *
  * root.h says who may call these functions. */
 #ifndef JETSTREAM_DIRECTORY_VOLUME_H

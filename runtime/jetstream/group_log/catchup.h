@@ -31,8 +31,9 @@
  * removes them too. It is sent before the last message. Its count of failed entries holds instead the last
  * log index that has changed the leader's store. */
 #define CATCHUP_DELETES 0xd1
-/* The type byte of a catch-up message with a part of the duplicate window. The parts precede the last message
- * if the snapshot had no IDs. The part's offset and the total size follow as varints. */
+/* The type byte of a catch-up message that holds a chunk of the duplicate window. Two varints follow: the
+ * chunk's offset and the total size. A replica whose Raft snapshot had no message IDs requests these chunks,
+ * and gets them before the catch-up's last stream message. */
 #define CATCHUP_IDS 0xd3
 
 /* The transport to the other servers, in the system account. All functions are required. */
@@ -62,7 +63,7 @@ enum entry_rc catchup_read_request(slice body, struct entry_scratch *, struct ca
 
 struct catchup_fetch {
     const struct catchup_link *link;
-    struct byte_buf ids; /* The parts of CATCHUP_IDS that have arrived. */
+    struct byte_buf ids; /* The chunks of the duplicate window (CATCHUP_IDS) that have arrived. */
     struct stream *stream;
     struct entry_scratch room;
     uint64_t last;
@@ -100,8 +101,8 @@ void catchup_fetch_end(struct catchup_fetch *);
 
 struct catchup_feed;
 
-/* Creates a feed that sends the requested range to `inbox`. `outstanding` limits the unacknowledged bytes of
- * all feeds of the server. The feed borrows it, the link and the stream. */
+/* Creates the sender of a catch-up, which sends the requested range to `inbox`. `outstanding` limits the
+ * unacknowledged bytes of all this server's catch-ups. The sender borrows it, the link and the stream. */
 struct catchup_feed *catchup_feed_new(const struct catchup_link *, struct stream *,
                                       const struct catchup_request *, slice inbox, struct ledger *outstanding,
                                       int64_t now);

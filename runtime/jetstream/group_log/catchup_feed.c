@@ -165,7 +165,7 @@ static bool send_last_deletes(struct catchup_feed *f, bool has_last)
     return true;
 }
 
-/* Returns false if too many bytes are unacknowledged. */
+/* Returns false if too many bytes are unacknowledged, or on allocation failure. */
 static bool send_duplicate_window_chunk(struct catchup_feed *f)
 {
     if (f->ids.len == 0)

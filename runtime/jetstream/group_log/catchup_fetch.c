@@ -129,7 +129,7 @@ static const char *apply_deletes(struct catchup_fetch *f, slice state)
     return rc == STORE_OK ? NULL : store_rc_text(rc);
 }
 
-/* Adopts the sender's duplicate window once it is complete. Returns NULL, or why it failed. */
+/* Collects one chunk, and installs the duplicate window after the last. Returns NULL or an error text. */
 static const char *receive_duplicate_window_chunk(struct catchup_fetch *f, slice body)
 {
     struct byte_reader r = byte_reader_of(body);
@@ -142,9 +142,9 @@ static const char *receive_duplicate_window_chunk(struct catchup_fetch *f, slice
     if (!f->ids.failed && f->ids.len < size)
         return NULL;
     enum store_rc rc =
-        f->ids.failed ? STORE_NO_MEMORY : stream_read_duplicate_window(f->stream, buf_view(&f->ids));
+        f->ids.failed ? STORE_NO_MEMORY : stream_replace_known_msg_ids(f->stream, buf_view(&f->ids));
     buf_free(&f->ids);
-    if (rc == STORE_BAD_STATE) /* The sending server has another hash function, so a retry would fail too. */
+    if (rc == STORE_BAD_STATE) /* The sender hashes message IDs differently, so a retry is useless. */
         fetch_log(f, 2, "Stream '%.*s' could not use the message ids of a catchup",
                   (int)stream_config(f->stream)->name.len, (const char *)stream_config(f->stream)->name.ptr);
     return rc == STORE_NO_MEMORY ? "out of memory" : NULL;
@@ -152,7 +152,7 @@ static const char *receive_duplicate_window_chunk(struct catchup_fetch *f, slice
 
 /* Stores one received message or gap at the end of the stream, or applies CATCHUP_DELETES or CATCHUP_IDS.
  * Returns NULL on success, and otherwise the reason of the failure. */
-static const char *store(struct catchup_fetch *f, slice body, int64_t now)
+static const char *apply_catchup_message(struct catchup_fetch *f, slice body, int64_t now)
 {
     struct entry e;
     uint64_t last = stream_last_seq(f);
@@ -189,7 +189,7 @@ bool catchup_fetch_message(struct catchup_fetch *f, slice subject, slice reply, 
 {
     if (f->stream == NULL || !f->asked || !slice_eq_str(subject, f->inbox))
         return false;
-    const char *why = body.len > 0                   ? store(f, body, now)
+    const char *why = body.len > 0                   ? apply_catchup_message(f, body, now)
                       : stream_last_seq(f) < f->last ? "it ended early"
                                                      : NULL;
     if (why != NULL) {

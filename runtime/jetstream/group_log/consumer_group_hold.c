@@ -9,24 +9,24 @@
 
 /* ---- decisions ---- */
 
-/* Completes the entry that proposals_begin has begun. After an allocation failure this replica steps down,
- * because its consumer has made a decision that the log will not have. */
+/* Completes the entry that proposals_begin_entry has begun. After an allocation failure this replica steps
+ * down, because its consumer has made a decision that the log will not have. */
 static void out_end(struct consumer_group *g, size_t at)
 {
     if (g->out.bytes.failed) {
         g->sink.step_down(g->sink.ctx);
         return;
     }
-    proposals_end(&g->out, at);
+    proposals_end_entry(&g->out, at);
     g->decided++;
     g->sink.wake(g->sink.ctx);
 }
 
 static void on_remarked(void *ctx, const struct remark *);
 
-/* Records whether the last allowed delivery of a message has yet to be sent. If this leader fails meanwhile,
- * the next one repeats that delivery. After an allocation failure the delivery counts. */
-static void record_last_delivery_unsent(struct consumer_group *g, uint64_t seq, bool is_unsent)
+/* Records whether a message's final delivery (max_deliver) is still unsent, so that the next leader repeats
+ * it if this one fails. After an allocation failure the delivery counts as sent. */
+static void set_final_delivery_unsent(struct consumer_group *g, uint64_t seq, bool is_unsent)
 {
     const struct remark r = {REMARK_UNSENT, seq, .a = is_unsent};
     if (remarks_get(&consumer_store_state(g->ahead)->remarks, r.kind, seq).a != r.a &&
@@ -41,7 +41,7 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
         .consumer = e->consumer, .stream = e->stream, .count = e->count, .ts = e->ts};
     if (!group_leads(g))
         return;
-    size_t at = proposals_begin(&g->out);
+    size_t at = proposals_begin_entry(&g->out);
     bool is_held = false;
     switch (e->kind) {
     case CONSUMER_ENTRY_DELIVERED:
@@ -66,15 +66,15 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
         break;
     }
     out_end(g, at);
-    if (e->kind == CONSUMER_ENTRY_RESET && e->count > 0) { /* A reset entry cannot carry the extra fields. */
-        at = proposals_begin(&g->out);
+    if (e->kind == CONSUMER_ENTRY_RESET && e->count > 0) { /* A skip entry carries the `lasts_through`. */
+        at = proposals_begin_entry(&g->out);
         entry_put_skip(&g->out.bytes, e->stream);
         buf_u64(&g->out.bytes, e->count);
         out_end(g, at);
     }
     uint64_t most = g->options.policy.max_deliver;
     if (e->kind == CONSUMER_ENTRY_DELIVERED && most > 0 && g->ahead != NULL)
-        record_last_delivery_unsent(g, e->stream, is_held && e->count >= most);
+        set_final_delivery_unsent(g, e->stream, is_held && e->count >= most);
 }
 
 /* Queues a remark for the log. It is encoded after the two trailers of a skip entry that skips nothing. */
@@ -83,7 +83,7 @@ static void on_remarked(void *ctx, const struct remark *r)
     struct consumer_group *g = ctx;
     if (!group_leads(g))
         return;
-    size_t at = proposals_begin(&g->out);
+    size_t at = proposals_begin_entry(&g->out);
     entry_put_skip(&g->out.bytes, 1);
     buf_u64(&g->out.bytes, 0);
     buf_u64(&g->out.bytes, 0);
@@ -121,7 +121,7 @@ static void on_waits(void *ctx, slice reply, bool waits)
     struct consumer_group *g = ctx;
     if (!group_leads(g) || (g->sink.notes_requests != NULL && !g->sink.notes_requests(g->sink.ctx)))
         return;
-    size_t at = proposals_begin(&g->out);
+    size_t at = proposals_begin_entry(&g->out);
     entry_put_request(&g->out.bytes, reply, waits);
     out_end(g, at);
 }
@@ -131,7 +131,7 @@ void consumer_group_propose(struct consumer_group *g)
     size_t count = g->out.count;
     if (count == 0)
         return;
-    struct raft_entry *list = proposals_list(&g->out);
+    struct raft_entry *list = proposals_to_raft_entries(&g->out);
     if (g->sink.propose(g->sink.ctx, g->lead.term, list, count) != RAFT_OK)
         g->sink.step_down(g->sink.ctx); /* The consumer has made decisions that the log will not have. */
     free(list);
@@ -206,10 +206,10 @@ static bool is_latest_delivery(const struct consumer_group *g, const struct held
     return e != NULL && e->b == h->ts;
 }
 
-/* Sends a delivery or reply that has waited for its log entry to commit. Returns false if a delivery meets
- * backpressure. A message whose subscriber has left goes to the next subscriber. One that its subscriber may
- * not receive is redelivered after its ack wait. */
-static bool emit_held(struct consumer_group *g, const struct held *h, int64_t now)
+/* Sends a delivery or reply whose log entry has committed. Returns false on backpressure. If the subscriber
+ * has left, the message goes to the next subscriber. If a deny list withholds it, it is redelivered after
+ * ack_wait. */
+static bool send_held_delivery_or_reply(struct consumer_group *g, const struct held *h, int64_t now)
 {
     const struct consumer_message m = message_of(h);
     switch (h->kind) {
@@ -217,12 +217,12 @@ static bool emit_held(struct consumer_group *g, const struct held *h, int64_t no
         enum consumer_verdict v = g->real->deliver(g->real_ctx, &m);
         if (v != CONSUMER_TAKEN && v != CONSUMER_BACKPRESSURE && g->engine != NULL)
             consumer_delivery_not_sent(g->engine, h->seq, h->ts);
-        /* While a subscriber is left, an immediate retry could fail in the same way, in an endless loop. */
+        /* Requeue only if no subscriber is left. Otherwise the retry could fail again, endlessly. */
         if (v == CONSUMER_NO_INTEREST && g->engine != NULL && !g->real->interest(g->real_ctx, m.to))
             consumer_deliver_again(g->engine, h->seq, h->ts, now);
         if (v == CONSUMER_TAKEN && g->options.policy.max_deliver > 0 && g->ahead != NULL &&
             is_latest_delivery(g, h))
-            record_last_delivery_unsent(g, h->seq, false);
+            set_final_delivery_unsent(g, h->seq, false);
         return v != CONSUMER_BACKPRESSURE;
     }
     case HELD_ANSWER:
@@ -266,7 +266,7 @@ void consumer_group_release(struct consumer_group *g, int64_t now)
 {
     g->behind = false;
     while (g->held != NULL && is_due(g, g->held) && !g->behind) {
-        g->behind = !emit_held(g, g->held, now);
+        g->behind = !send_held_delivery_or_reply(g, g->held, now);
         if (!g->behind)
             drop_held(g);
     }
@@ -416,7 +416,7 @@ static bool on_postpone(void *ctx, const struct consumer_request *r)
     return g->real->postpone != NULL && g->real->postpone(g->real_ctx, r);
 }
 
-static bool on_check_replica(void *ctx, int64_t ticket)
+static bool may_replica_be_stale(void *ctx, int64_t ticket)
 {
     struct consumer_group *g = ctx;
     return g->real->check_replica != NULL && g->real->check_replica(g->real_ctx, ticket);
@@ -448,7 +448,7 @@ static const struct consumer_sink effects = {.deliver = on_deliver,
                                              .inactive = on_inactive,
                                              .random = on_random,
                                              .postpone = on_postpone,
-                                             .check_replica = on_check_replica,
+                                             .check_replica = may_replica_be_stale,
                                              .log = on_log,
                                              .dead_letter = on_dead_letter,
                                              .decided = on_decided,

@@ -19,7 +19,7 @@
 #define DECISION_ORIGIN      4u
 /* Headers that exceed their 16-bit length are repeated whole at the end of the entry, after this byte. */
 #define LONG_HEADERS_MAGIC 0xd2
-#define SINGLE_ACK         1 /* The byte after an ack's sequences; see entry_delivery.is_single. */
+#define SINGLE_ACK         1 /* A byte after an ack's sequences: the ack covers only that one message. */
 
 void entry_scratch_free(struct entry_scratch *room)
 {
@@ -137,7 +137,7 @@ static bool take_magic(struct byte_reader *r, uint8_t magic)
 }
 
 /* Accepts an entry whose remaining bytes are all zero, which is padding or a set of flags that are off. */
-static enum entry_rc check_end(struct byte_reader *r)
+static enum entry_rc check_trailing_zeros(struct byte_reader *r)
 {
     while (!r->bad && reader_left(r) > 0)
         r->bad = take_u8(r) != 0;
@@ -175,7 +175,7 @@ static enum entry_rc read_message(slice body, struct entry_message *m)
         take_decision(&r, m);
     if (take_magic(&r, LONG_HEADERS_MAGIC))
         m->hdr = take_bytes(&r, take_uv(&r));
-    return check_end(&r);
+    return check_trailing_zeros(&r);
 }
 
 static enum entry_rc decompress_entry(slice packed, struct entry_scratch *room, slice *body)
@@ -347,7 +347,7 @@ static enum entry_rc read_delivery(struct byte_reader *r, bool whole, struct ent
     } else {
         d->is_single = take_magic(r, SINGLE_ACK);
     }
-    return check_end(r);
+    return check_trailing_zeros(r);
 }
 
 /* ---- reading any entry ---- */
@@ -398,9 +398,10 @@ enum entry_rc entry_read(slice bytes, struct entry_scratch *room, struct entry *
     case ENTRY_SKIP:
     case ENTRY_RESET:
         e->at.seq = take_u64(&r);
-        /* A skip entry may be followed by two 64-bit numbers and then a remark (consumer_group_apply.c). */
+        /* After its sequence, a skip entry can have optional fields: up to two 64-bit numbers, and then a
+         * remark (consumer_group_apply.c). */
         if (op == ENTRY_SKIP && reader_left(&r) < 2 * sizeof(uint64_t) && reader_left(&r) != sizeof(uint64_t))
-            return check_end(&r);
+            return check_trailing_zeros(&r);
         e->at.reply = op == ENTRY_RESET ? slice_make(r.p, reader_left(&r)) : SLICE_EMPTY;
         return r.bad ? ENTRY_BAD : ENTRY_OK;
     case ENTRY_REQUEST:
@@ -472,8 +473,8 @@ static const struct codec_json_table old_table =
 
 /* Decodes a snapshot in the older JSON form. Each of its deleted sequences becomes a range of length 1 in
  * *blocks. */
-static enum entry_rc read_old_state(slice json, struct entry_scratch *room, struct stream_state_head *h,
-                                    slice *blocks)
+static enum entry_rc read_json_snapshot(slice json, struct entry_scratch *room, struct stream_state_head *h,
+                                        slice *blocks)
 {
     struct old_state old = {0};
     struct codec_json_error error;
@@ -508,7 +509,7 @@ enum entry_rc entry_read_state(slice snapshot, struct entry_scratch *room, struc
     if (snapshot.len == 0)
         return ENTRY_BAD;
     if (snapshot.ptr[0] != magic)
-        return read_old_state(snapshot, room, h, blocks);
+        return read_json_snapshot(snapshot, room, h, blocks);
     if (!stream_state_get_head(snapshot, h, blocks, NULL, NULL))
         return ENTRY_BAD;
     if (h->deleted == 0)

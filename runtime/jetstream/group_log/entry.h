@@ -113,8 +113,9 @@ struct entry_delivery {
     uint64_t stream;
     uint64_t count;
     int64_t ts;
-    /* The ack settles only this message, whatever the ack policy. The Go server sets it for a pending message
-     * that has left the stream. midge does not write it, because earlier releases of both would ignore it. */
+    /* The ack covers only this message, whatever the ack policy. The Go server sets this for a pending
+     * message that has left the stream. midge never sets it, because older releases of both servers would
+     * ignore it. */
     bool is_single;
 };
 

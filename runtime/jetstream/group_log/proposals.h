@@ -1,5 +1,5 @@
-/* proposals.h: the entries that a stream's or a consumer's leader has decided in this turn, until it proposes
- * them together.
+/* proposals.h: collects the Raft entries that a stream's or consumer's leader creates in one turn, so that it
+ * can propose them together.
  *
  * A zeroed struct is empty. It belongs to the group's shard, and its owner frees `bytes`. */
 #ifndef JETSTREAM_GROUP_LOG_PROPOSALS_H
@@ -17,28 +17,28 @@ struct proposals {
     bool must_sync; /* an entry may take effect only after a quorum's fsync */
 };
 
-/* Begins an entry, which the caller appends to `bytes`. Returns the `at` of the next three functions. */
-static inline size_t proposals_begin(struct proposals *p)
+/* Begins an entry, which the caller appends to `bytes`. Returns its offset, `at` in the functions below. */
+static inline size_t proposals_begin_entry(struct proposals *p)
 {
     size_t at = p->bytes.len;
     buf_u32(&p->bytes, 0);
     return at;
 }
 
-/* Returns the entry that was begun last. `bytes` must not have failed. */
-static inline slice proposals_last(const struct proposals *p, size_t at)
+/* Returns the entry that begins at `at`, which must be the last. `bytes.failed` must not be set. */
+static inline slice proposals_last_entry_at(const struct proposals *p, size_t at)
 {
     return slice_from(buf_view(&p->bytes), at + 4);
 }
 
-/* Completes the entry that proposals_begin has begun at `at`. */
-static inline void proposals_end(struct proposals *p, size_t at)
+/* Completes the entry that proposals_begin_entry has begun at `at`. */
+static inline void proposals_end_entry(struct proposals *p, size_t at)
 {
-    put_u32(p->bytes.ptr + at, (uint32_t)proposals_last(p, at).len);
+    put_u32(p->bytes.ptr + at, (uint32_t)proposals_last_entry_at(p, at).len);
     p->count++;
 }
 
-/* Discards the entry that was begun at `at`, also after `bytes` has failed. */
+/* Discards the entry that begins at `at`. It also works after an allocation failure in `bytes`. */
 static inline void proposals_discard(struct proposals *p, size_t at)
 {
     p->bytes.len = at;
@@ -46,7 +46,7 @@ static inline void proposals_discard(struct proposals *p, size_t at)
 }
 
 /* Returns `count` entries that point into `bytes`. The caller frees the array. */
-static inline struct raft_entry *proposals_list(const struct proposals *p)
+static inline struct raft_entry *proposals_to_raft_entries(const struct proposals *p)
 {
     assert(p->bytes.ptr != NULL);
     struct byte_reader r = byte_reader_of(buf_view(&p->bytes));

@@ -86,8 +86,8 @@ static bool has_expired(const struct repair *r, const struct entry_message *m, i
         return false;
     return (ttl > 0 && msg_expires(m->ts, ttl) <= wall) ||
            (stream_limits(c).max_age_ns > 0 && time_after(m->ts, c->max_age) <= wall &&
-            !stream_keeps_for_dead_letter(r->stream,
-                                          &(struct store_msg){.seq = m->lseq, .subject = m->subject}));
+            !stream_msg_awaits_dead_letter(r->stream,
+                                           &(struct store_msg){.seq = m->lseq, .subject = m->subject}));
 }
 
 /* Handles one entry of a reply. Returns false if the pass has ended, because the entry is malformed or cannot

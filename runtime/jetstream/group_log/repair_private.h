@@ -29,7 +29,7 @@ enum {
      * with its encoded store state instead of messages. This is needed because damage can also destroy
      * tombstones, which brings deleted messages back. */
     REQUEST_DELETIONS = 2,
-    REQUEST_MISSING = 4, /* The requester wants REPLY_MISSING. */
+    REQUEST_MISSING = 4, /* The reply should list ranges of missing messages (REPLY_MISSING). */
 };
 enum {
     REPLY_VERIFIED = 1, /* the peer has no reason to doubt its store */

@@ -20,7 +20,7 @@ enum {
 
 /* ---- lifecycle ---- */
 
-void stream_group_set_formats(struct stream_group *g, bool snapshots_sources, bool one_by_one)
+void stream_group_set_log_formats(struct stream_group *g, bool snapshots_sources, bool one_by_one)
 {
     g->snapshots_sources = snapshots_sources;
     g->one_by_one = one_by_one;
@@ -34,7 +34,7 @@ struct stream_group *stream_group_new(const struct stream_group_options *o)
     g->outstanding = o->outstanding;
     g->log_bytes = o->log_bytes;
     g->decides = o->decides;
-    stream_group_set_formats(g, o->snapshots_sources, o->one_by_one);
+    stream_group_set_log_formats(g, o->snapshots_sources, o->one_by_one);
     g->state_at = g->fetch.at = STORE_TIME_NONE;
     memcpy(g->self, o->self, CATCHUP_NAME);
     snprintf(g->sync, sizeof g->sync, "%.*s", (int)o->sync.len, (const char *)slice_ptr(o->sync));
@@ -195,7 +195,7 @@ static bool out_begin(struct stream_group *g, size_t *at)
         return false;
     if (g->out.count == 0)
         g->out_from = g->next;
-    *at = proposals_begin(&g->out);
+    *at = proposals_begin_entry(&g->out);
     return true; /* out_end deals with a failed allocation. */
 }
 
@@ -204,11 +204,11 @@ static bool out_begin(struct stream_group *g, size_t *at)
  * read. */
 static bool out_end(struct stream_group *g, size_t at)
 {
-    if (g->out.bytes.failed || !entry_fits(proposals_last(&g->out, at), g->refusal)) {
+    if (g->out.bytes.failed || !entry_fits(proposals_last_entry_at(&g->out, at), g->refusal)) {
         proposals_discard(&g->out, at);
         return false;
     }
-    proposals_end(&g->out, at);
+    proposals_end_entry(&g->out, at);
     g->sink.wake(g->sink.ctx);
     return true;
 }
@@ -220,7 +220,7 @@ static bool propose_one(struct stream_group *g, const struct stream_entry *e)
     if (!out_begin(g, &at))
         return false;
     g->out.must_sync |= e->kind == STREAM_PURGE || (e->kind == STREAM_REMOVE && e->erase) ||
-                        (e->kind == STREAM_STORE && dead_copy_needs_sync(e->message.hdr));
+                        (e->kind == STREAM_STORE && dead_copy_must_sync_before_ack(e->message.hdr));
     put_entry(g, &g->out.bytes, e);
     if (out_end(g, at))
         return true;
@@ -357,7 +357,7 @@ static void propose_all(struct stream_group *g)
     size_t count = g->out.count;
     if (count == 0)
         return;
-    struct raft_entry *list = proposals_list(&g->out);
+    struct raft_entry *list = proposals_to_raft_entries(&g->out);
     enum raft_rc rc =
         !group_leads(g) ? RAFT_NOT_LEADER : g->sink.propose(g->sink.ctx, g->lead.term, list, count);
     if (rc != RAFT_OK) { /* These were the latest proposals, so their message numbers can be used again. */

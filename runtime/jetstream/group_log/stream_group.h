@@ -103,7 +103,7 @@ struct stream_group_options {
 
 struct stream_group *stream_group_new(const struct stream_group_options *);
 /* Replaces the options `snapshots_sources` and `one_by_one`, after a reload. */
-void stream_group_set_formats(struct stream_group *, bool snapshots_sources, bool one_by_one);
+void stream_group_set_log_formats(struct stream_group *, bool snapshots_sources, bool one_by_one);
 /* Returns the value for stream_options.log. */
 struct stream_log stream_group_log(struct stream_group *);
 /* Attaches the stream that was created with this group's log. The group borrows it until
@@ -229,11 +229,11 @@ void stream_group_message(struct stream_group *, slice subject, slice reply, sli
 bool stream_group_defers(struct stream_group *, slice subject, slice body);
 
 /* Returns the log index of the last erase that this replica has applied or replayed, or 0. */
-uint64_t stream_group_last_erase(const struct stream_group *);
-/* [leader] Takes the erases up to this log index out of later snapshots, because every member has performed
- * them. Returns false if it could not propose that. */
-bool stream_group_forget_erases(struct stream_group *, uint64_t through);
-/* Makes the next turn save a snapshot. After a failed attempt, it also cancels catch-ups from the log. */
+uint64_t stream_group_last_erase_index(const struct stream_group *);
+/* [leader] Proposes to drop the FACT_ERASED records up to this log index, once every member has performed
+ * those erases. Later snapshots then omit them. Returns false if it could not propose that. */
+bool stream_group_drop_erase_records(struct stream_group *, uint64_t through);
+/* Makes the next turn save a snapshot. If the last save failed, this one cancels catch-ups from the log. */
 void stream_group_compact_now(struct stream_group *);
 
 struct stream_group_status {

@@ -283,7 +283,7 @@ static void apply_remove(struct stream_group *g, const struct entry_remove *r, u
     const bool is_broken = stream_apply(g->stream, &e, now, &gone) == STREAM_BROKEN;
     if (is_broken)
         group_stop(g, STREAM_GROUP_BROKEN, "a message could not be removed");
-    /* An erase also overwrites the bytes of a message that was removed earlier. */
+    /* Record the erase even if the message was gone already, because its bytes are still overwritten. */
     if (e.erase && r->seq > 0 && r->seq <= g->cursor && !group_record_message_erase(g, r->seq, index))
         group_stop(g, STREAM_GROUP_BROKEN, "an erase could not be recorded");
     /* A broken replica sends no error, because the other replicas do remove the message. */

@@ -1,8 +1,8 @@
-/* Brings an erase to a replica that has missed its entry, because a snapshot only tells of a removal.
+/* Lets a replica perform an erase whose log entry it has missed. A snapshot alone shows only a removal.
  *
- * Each replica records an erase as a FACT_ERASED, which snapshots carry. A replica that takes a snapshot
- * overwrites those records before it applies further entries. The leader removes the fact when every member
- * has reported the erase (node/replica/erasure.h), so the facts accumulate only while a member is away. */
+ * Each replica records an erase as a FACT_ERASED, which snapshots include. A replica that installs a snapshot
+ * overwrites those messages before it applies further entries. The leader removes the fact when every member
+ * has reported the erase (node/replica/erasure.h), so facts accumulate only while a member is offline. */
 #include "jetstream/group_log/stream_group_private.h"
 #include "jetstream/stream/history.h"
 
@@ -43,7 +43,7 @@ struct gap_search {
     bool found;
 };
 
-static bool search_deleted_range_for_seq(void *search, uint64_t first, uint64_t last)
+static bool visit_deleted_range_until_seq(void *search, uint64_t first, uint64_t last)
 {
     struct gap_search *s = search;
     s->found = first <= s->seq && s->seq <= last;
@@ -52,7 +52,7 @@ static bool search_deleted_range_for_seq(void *search, uint64_t first, uint64_t 
 
 /* Overwrites an erased message's bytes, but only if the snapshot has removed the message. A tier needs no
  * action, because the snapshot's manifest already reflects the erase. */
-static enum store_rc erase_if_removed(struct store *local, uint64_t seq)
+static enum store_rc overwrite_message_if_removed(struct store *local, uint64_t seq)
 {
     struct store_state st;
     bool removed;
@@ -61,7 +61,7 @@ static enum store_rc erase_if_removed(struct store *local, uint64_t seq)
     if (seq == 0 || seq > st.last)
         return STORE_OK;
     enum store_rc rc =
-        search.found ? STORE_OK : store_deleted_from(local, seq, search_deleted_range_for_seq, &search);
+        search.found ? STORE_OK : store_deleted_from(local, seq, visit_deleted_range_until_seq, &search);
     return rc == STORE_OK && search.found ? store_remove(local, seq, STORE_REMOVE_ERASE, &removed) : rc;
 }
 
@@ -74,8 +74,8 @@ bool group_apply_missed_erases(struct stream_group *g)
         if (g->stopped || turn_is_overdue() || !stream_keeps_up(g->stream, 0))
             return false;
         left->len -= sizeof(uint64_t);
-        if (erase_if_removed(store_local(stream_store(g->stream)), get_u64(left->ptr + left->len)) !=
-            STORE_OK)
+        if (overwrite_message_if_removed(store_local(stream_store(g->stream)),
+                                         get_u64(left->ptr + left->len)) != STORE_OK)
             group_stop(g, STREAM_GROUP_BROKEN, "a message could not be erased");
         turn_spend(1);
     }
@@ -85,13 +85,13 @@ bool group_apply_missed_erases(struct stream_group *g)
     return !g->stopped;
 }
 
-uint64_t stream_group_last_erase(const struct stream_group *g)
+uint64_t stream_group_last_erase_index(const struct stream_group *g)
 {
     return g->last_erase;
 }
 
-/* A FACT_ERASED with an index beyond the log was restored from the backup of another Raft group. */
-bool stream_group_forget_erases(struct stream_group *g, uint64_t through)
+/* A FACT_ERASED with an index beyond the log came with a backup of another Raft group, so drop it too. */
+bool stream_group_drop_erase_records(struct stream_group *g, uint64_t through)
 {
     for (const struct fact *f = NULL; (f = next_erase_record(g, f)) != NULL;) {
         if ((fact_number(f) <= through || fact_number(f) > g->processed + 1) &&

@@ -124,9 +124,10 @@ void group_policy_restart(struct stream_group *g)
     update_informed(g);
 }
 
-/* Returns true if this server knows of a configuration change that the log lacks. A change of consumers
- * counts only where several consumers share a message, or max_age may have to wait for one. */
-static bool has_changes(const struct stream_group *g, const struct stream_policy *configured)
+/* Returns true if this server knows of a configuration change that the log lacks. A changed set of consumers
+ * counts only where it affects removals: in an interest stream, in a work queue with a mirror or source, and
+ * if max_age waits for the consumers' dead letters. */
+static bool has_unproposed_changes(const struct stream_group *g, const struct stream_policy *configured)
 {
     bool spares_jobs =
         configured->limits.max_age_ns > 0 && stream_max_age_awaits_dead_letters(stream_config(g->stream));
@@ -161,7 +162,7 @@ void group_propose_policy(struct stream_group *g, int64_t now)
     const struct stream_policy configured = stream_policy_of(stream_config(g->stream));
     p->owed |= stream_take_expiry_request(g->stream) && !p->expiring;
     /* A leader that is behind in the meta group must not bring back limits that were lifted since. */
-    if (p->seen_index > p->proposed_index && has_changes(g, &configured)) {
+    if (p->seen_index > p->proposed_index && has_unproposed_changes(g, &configured)) {
         p->proposed = configured;
         p->proposed_index = p->seen_index;
         p->owed = true;

@@ -74,7 +74,7 @@ struct stream_group {
     bool waits;             /* see stream_group_hold */
     uint64_t losses;        /* the last value of stream_losses that was handled */
 
-    /* The sequences (8 bytes each) of snapshot `missed_through` that this replica has yet to erase. */
+    /* The sequences (u64) that this replica has yet to erase, and the index of the snapshot listing them. */
     struct byte_buf missed_erases;
     uint64_t missed_through;
 
@@ -100,7 +100,7 @@ struct stream_group {
     int64_t save_after; /* the last attempt failed: no retry before this time */
     unsigned unsaved;   /* consecutive failed attempts */
     bool save_soon;
-    uint64_t last_erase;    /* see stream_group_last_erase */
+    uint64_t last_erase;    /* the log index of the last applied erase, or 0 */
     size_t state_len;       /* size of the last snapshot */
     bool snapshot_unsynced; /* the last snapshot may not have reached the disk */
     bool snapshot_pending;  /* a pending snapshot waits until the store is durable up to
@@ -160,7 +160,7 @@ slice group_facts_of(slice state);
 bool group_record_message_erase(struct stream_group *, uint64_t seq, uint64_t index);
 /* Queues the erases that the snapshot at `index`, which was just installed, lists as FACT_ERASED. */
 enum store_rc group_queue_erases_from_snapshot(struct stream_group *, uint64_t index);
-/* Performs queued erases as far as the turn and the disk allow. Returns true if none is left. */
+/* Erases the messages queued by the function above, as time and disk allow. Returns true if none is left. */
 bool group_apply_missed_erases(struct stream_group *);
 
 /* ---- stream_group_policy.c: limits and the time as log entries ---- */

@@ -127,8 +127,8 @@ void stream_group_compact_now(struct stream_group *g)
     g->save_after = STORE_TIME_NONE;
 }
 
-/* With `always`, a follower needs the snapshot within seconds. That follower's earlier catch-up may have
- * postponed the first attempt, so the next attempt must not wait for STATE_RETRY. */
+/* Requests a snapshot, which compacts the log. `always` is for a follower that needs it within seconds: the
+ * snapshot then skips the STATE_RETRY delay that an earlier, postponed attempt may have started. */
 void stream_group_compact_soon(struct stream_group *g, bool always)
 {
     if (always && g->since_entries > 0)

@@ -58,9 +58,9 @@ static void write_client_info(const struct js_account *a, const struct origin *f
         json->len = 0;
 }
 
-/* Slows a client that sends API requests faster than they are served. Its backlog would otherwise delay other
- * clients' requests, and then cause them to be dropped. A large request counts as several. */
-static void pace_requests(struct js_account *a, struct delivery *d, const struct message *m)
+/* Slows a client that sends API requests faster than they are served. Its queued requests would otherwise
+ * delay those of other clients, and finally get them dropped. A large request counts as several. */
+static void throttle_client_if_api_lags(struct js_account *a, struct delivery *d, const struct message *m)
 {
     enum { PACED_FROM = 256, DOUBLES_EACH = 64, DOUBLINGS_MAX = 14, USUAL_BYTES = 4096, FIRST_NS = 1000 };
     const size_t backlog = mailbox_count(&a->box.mail) * (1 + message_size(m) / USUAL_BYTES) +
@@ -87,7 +87,7 @@ static enum delivery_verdict on_request(struct delivery_service *ingress, struct
     if (has_none && ledger_used(&a->account->leafnodes) > 0)
         return DELIVERY_YES; /* a server beyond a leaf connection may reply, so this one does not */
     if (from->from == FROM_CLIENT)
-        pace_requests(a, d, m);
+        throttle_client_if_api_lags(a, d, m);
     write_client_info(a, from, m, &json);
     slice shown = m->shown;
     m->shown = codec_out_slice(&json);
@@ -97,8 +97,9 @@ static enum delivery_verdict on_request(struct delivery_service *ingress, struct
     return v;
 }
 
-/* Allows deliveries in trains (delivery/train.h). Direct gets match the API's subscription too, which must
- * not prevent that. The API's own requests form no trains, because api/screen.h checks them. */
+/* Lets the API's subscription accept trains (delivery/train.h). Direct gets match it too, and form a train
+ * only if all receivers accept. Other API requests still arrive singly, because api/screen.h checks each one.
+ */
 static bool allows_trains(struct delivery_service *)
 {
     return true;
@@ -135,7 +136,7 @@ static bool set_limits(struct js_account *a, const struct account_jetstream *js)
     const struct catalog_limits limits = catalog_limits_of(js);
     atomic_store(&a->has_jetstream, true);
     account_usage_set_limits(&a->usage, &limits);
-    catalog_account_set(a->node->meta, a->account->name, &limits);
+    catalog_upsert_account(a->node->meta, a->account->name, &limits);
     return true;
 }
 
@@ -163,7 +164,7 @@ static void answer_purge(struct js_node *n, struct js_task *task, enum store_rc 
     }
     struct js_account *a = js_account_find(n, task->account);
     if (a != NULL && answer.failure == NULL)
-        js_dormant_drop(a, SLICE_EMPTY);
+        js_dormant_drop_stream(a, SLICE_EMPTY);
     if (a != NULL && a->state == JS_ACCOUNT_ON && answer.failure == NULL)
         js_load_mark_recovered(a, SLICE_EMPTY);
     js_api_done(task, &answer, js_node_wall(n));
@@ -218,7 +219,7 @@ static void close_all(struct js_account *a, bool destroy)
 
 /* Begins to close the account's streams, each on its own loop. Their files and their in-memory state are kept
  * (hosted/dormant.h). */
-static void disable(struct js_account *a)
+static void disable_account_jetstream(struct js_account *a)
 {
     JS_ASSERT_API_LOOP(a->node);
     assert(a->account != NULL);
@@ -311,7 +312,7 @@ static bool apply_account_settings(struct js_account *a, struct account *account
         /* The request makes a resolver load the account as soon as it gets a new JWT. */
         if (account == NULL && a->account != NULL && a->streams.count > 0)
             (void)accounts_lookup(a->node->options.accounts, a->account->name);
-        disable(a);
+        disable_account_jetstream(a);
         return true;
     }
     if (account == NULL)
@@ -411,7 +412,7 @@ void js_account_free(struct js_account *a)
 {
     js_load_end(a);
     js_early_free(a);
-    js_dormant_drop(a, SLICE_EMPTY);
+    js_dormant_drop_stream(a, SLICE_EMPTY);
     free(a->dormant.items);
     js_load_mark_recovered(a, SLICE_EMPTY);
     sub_free(a->enqueue_sub);

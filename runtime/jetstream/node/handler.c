@@ -88,7 +88,7 @@ void js_node_on_event(struct js_event *e)
         js_converge_request(r->account, r->stream, r->consumer);
         return;
     case JS_EVENT_SIZE_CHANGED:
-        js_clustered_usage_report(c, r->account, r->stream);
+        js_clustered_report_usage(c, r->account, r->stream);
         return;
     case JS_EVENT_NEEDS_BARRIER:
         js_marks_propose_barrier(c);

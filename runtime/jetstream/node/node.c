@@ -71,7 +71,7 @@ static bool has_account_quota_for_replicas(void *ctx, const struct catalog_strea
                                            const struct stream_config *next)
 {
     const struct js_node *n = ctx;
-    return n->clustered == NULL || js_sizes_has_quota_for_replicas(n->clustered, s, next);
+    return n->clustered == NULL || js_sizes_fits_quota_after_scaling(n->clustered, s, next);
 }
 
 static struct js_usage api_usage(void *ctx, slice account, int64_t replicas)
@@ -202,7 +202,7 @@ static bool keep_options(struct js_node *n, const struct js_node_options *o)
     atomic_init(&n->max_memory, o->max_memory);
     atomic_init(&n->max_storage, o->max_storage);
     n->options.dir = (const char *)arena_copy(arena, slice_str(o->dir)).ptr;
-    n->dir = must_printf("%s/jetstream", o->dir);
+    n->dir = must_asprintf("%s/jetstream", o->dir);
     n->options.keys.key = arena_copy(arena, o->keys.key);
     n->options.keys.prev_key = arena_copy(arena, o->keys.prev_key);
     n->options.server = arena_copy(arena, o->server);
@@ -368,7 +368,7 @@ static void flush_tiers(struct net_loop *l, void *ctx)
 {
     struct js_node *n = ctx;
     for (struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next)
-        stream_tier_flush(hosted_stream_is_open(h) ? h->engine : NULL);
+        stream_tier_upload_now(hosted_stream_is_open(h) ? h->engine : NULL);
 }
 
 static void flushes_begun(void *ctx)

@@ -25,15 +25,15 @@ struct js_node;
 /* Which reads a server answers from possibly outdated state, with the header Midge-Stale. */
 enum js_stale_reads {
     JS_STALE_INFOS, /* infos, and the gets of a mirror that is cut off from its origin */
-    JS_STALE_ALL,   /* also the gets of a replica without a quorum: `stale_reads: true` */
-    JS_STALE_NONE,  /* `stale_reads: false` */
+    JS_STALE_ALL,   /* `stale_reads: true`: info requests, and also gets on a replica without a quorum */
+    JS_STALE_NONE,  /* no read is served from outdated state: `stale_reads: false` */
 };
 
 struct js_features {
     bool ack_v2;            /* js_ack_fc_v2: ack subjects name domain and account */
     bool api_reply_v2;      /* js_api_reply_v2: see sourcing_options.scoped_replies */
     bool snapshots_sources; /* js_snapshot_sources */
-    bool no_ranges;         /* js_raft_delete_range is off, for the sake of older servers */
+    bool no_ranges;         /* js_raft_delete_range is off, as older servers cannot read a gap as a range */
 };
 
 /* The options of a server in a JetStream cluster. */
@@ -50,13 +50,14 @@ struct js_node_clustering {
     int64_t max_catchup; /* bytes in flight to all replicas that catch up; 0: the default */
     enum js_stale_reads stale_reads;
     bool acks_written;     /* `replica_ack: written` */
-    bool balances_leaders; /* see mqtt/delivery/forward.h */
+    bool balances_leaders; /* stream and consumer leaders are spread over the servers */
     bool has_hub;          /* this server is a leaf node, and may extend its hub's JetStream */
     /* [any loop] Returns whether this server has a connection to another one. */
     bool (*connected)(void *ctx);
     void (*identified)(void *ctx, uint64_t id, uint64_t members); /* see js_cluster_options */
     void *ctx;
-    /* Works like fabric_routes_are_drained. */
+    /* Returns whether all messages that midge peers sent on the account's routes before `since` have arrived.
+     * See fabric_routes_answered_ping. */
     bool (*routes_are_drained)(const struct account *, int64_t since, struct touched *);
 };
 
@@ -67,7 +68,7 @@ struct js_node_options {
     struct net_loops *loops; /* at least two workers: the shards, and last the API loop */
     struct delivery_host *delivery;
     const struct accounts_ref *accounts;
-    /* [any] Is called with the volume ID of this server, and of each other member. May be NULL. */
+    /* [any] Receives the volume ID of this server, and that of each other member. May be NULL. */
     void (*knows_volume)(void *ctx, slice id, bool is_own);
     void *knows_volume_ctx;
     const char *dir;     /* the store directory; streams are in its subdirectory "jetstream" */
@@ -84,8 +85,8 @@ struct js_node_options {
     uint64_t max_queued_messages, max_queued_bytes; /* of one MQTT session; 0: no limit */
     bool queues_give_way_to_all;                    /* see struct queue_limits */
     bool has_leaf_links; /* This server, or another of its cluster, may have leaf connections. */
-    bool mqtt_edge;      /* see mqtt/delivery/edge.h */
-    bool mqtt_site;      /* see mqtt/delivery/forward.h */
+    bool mqtt_edge;      /* This is an MQTT edge server (mqtt/delivery/edge.h). */
+    bool mqtt_site;      /* This server is an MQTT site (mqtt/delivery/forward.h). */
     struct js_batch_limits batches;
     int64_t max_payload; /* bytes, at the start; 0 or less: no limit */
     int64_t max_pending; /* bytes that may be queued for a client; it bounds one direct get */
@@ -96,7 +97,7 @@ struct js_node_options {
     slice system_account;           /* The name of the system account. */
     bool lenient;                   /* accept requests with unknown JSON fields */
     size_t max_requests, max_infos; /* API requests that may wait for streams (api.h); 0: the default */
-    struct js_features features;    /* the flags at the server's start */
+    struct js_features features;    /* the feature flags at the server's start */
     struct js_node_clustering clustering;
     /* [any loop] Returns whether the finding has lasted long enough to count as a problem. Sets *age to the
      * ns for which the scans have reported it, or to 0. May be NULL. */
@@ -141,8 +142,8 @@ void js_node_route_changed(struct js_node *, slice server_name, bool there);
 /* [any] Reports a leaf node connection to a hub in the system account. Returns whether both sides form one
  * JetStream system. On a standalone server that is `same_domain`. */
 bool js_node_joins(struct js_node *, bool same_domain);
-/* [any] Returns whether this cluster is known, maybe from a past run, not to extend a hub's JetStream. */
-bool js_node_is_independent_of_hub(const struct js_node *);
+/* [any] Returns whether this cluster is known not to extend a hub's JetStream, now or from an earlier run. */
+bool js_node_is_outside_hub_meta_group(const struct js_node *);
 /* [any] Allows or forbids this server to lead the account's replicated streams and consumers. When it is
  * forbidden, the server steps down. */
 void js_node_allow_leadership(struct js_node *, slice account, bool on);

@@ -43,7 +43,7 @@ void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struc
 {
     JS_ASSERT_API_LOOP(n);
     for (const struct js_account *a = n->accounts; a != NULL; a = a->next) {
-        const struct catalog_account *m = catalog_account(n->meta, a->account->name);
+        const struct catalog_account *m = catalog_find_account(n->meta, a->account->name);
         if (m == NULL)
             continue;
         fn(ctx,
@@ -66,12 +66,12 @@ struct dead_letter_walk {
     struct js_dead_letter_view view;
 };
 
-static void count_dead_letter_stream(void *ctx, const void *)
+static void increment_stream_count(void *ctx, const void *)
 {
     ((struct dead_letter_walk *)ctx)->view.streams++;
 }
 
-static void report_dead_letter_stream(void *ctx, const void *owner)
+static void visit_dead_letter_stream(void *ctx, const void *owner)
 {
     struct dead_letter_walk *w = ctx;
     w->view.stream = ((const struct catalog_stream *)owner)->name;
@@ -92,8 +92,8 @@ static void visit_dead_letter_streams(const struct catalog_stream *s, struct dea
                                               .pattern = codec_out_slice(&out),
                                               .origin = s->name,
                                               .consumer = c->name};
-        subject_owners_each(&s->account->subject_owners, w.view.pattern, count_dead_letter_stream, &w);
-        subject_owners_each(&s->account->subject_owners, w.view.pattern, report_dead_letter_stream, &w);
+        subject_owners_each(&s->account->subject_owners, w.view.pattern, increment_stream_count, &w);
+        subject_owners_each(&s->account->subject_owners, w.view.pattern, visit_dead_letter_stream, &w);
     }
 }
 
@@ -102,7 +102,7 @@ void js_view_each_dead_letter_stream(const struct js_node *n,
 {
     JS_ASSERT_API_LOOP(n);
     for (const struct js_account *a = n->accounts; a != NULL; a = a->next) {
-        const struct catalog_account *m = catalog_account(n->meta, a->account->name);
+        const struct catalog_account *m = catalog_find_account(n->meta, a->account->name);
         for (size_t i = 0; m != NULL && i < m->streams.count; i++)
             visit_dead_letter_streams(m->streams.items[i].value,
                                       (struct dead_letter_walk){.fn = fn, .ctx = ctx});
@@ -140,7 +140,7 @@ static bool is_absent(const struct js_clustered *c, slice account, slice stream,
 enum js_view_missing js_view_missing(const struct js_node *n, slice account, slice stream, slice consumer)
 {
     JS_ASSERT_API_LOOP(n);
-    const struct catalog_account *a = account.len == 0 ? NULL : catalog_account(n->meta, account);
+    const struct catalog_account *a = account.len == 0 ? NULL : catalog_find_account(n->meta, account);
     if (account.len == 0 || (a != NULL && stream.len == 0))
         return JS_VIEW_ALL_THERE;
     if (a == NULL)
@@ -242,7 +242,7 @@ static void put_cluster(const struct hosted_stream *h, bool consumer, const stru
     codec_json_object_end(w);
 }
 
-static slice leader_of(const struct hosted_stream *h, const struct consumer_replica *r)
+static slice consumer_leader_name(const struct hosted_stream *h, const struct consumer_replica *r)
 {
     const struct js_node *n = h->shard->node;
     if (r == NULL)
@@ -251,21 +251,22 @@ static slice leader_of(const struct hosted_stream *h, const struct consumer_repl
     return leader != NULL ? leader->name : SLICE_EMPTY;
 }
 
-void js_view_consumers(struct hosted_stream *h, bool direct,
-                       void (*fn)(void *ctx, const struct js_consumer_view *), void *ctx)
+void js_view_each_consumer(struct hosted_stream *h, bool direct,
+                           void (*fn)(void *ctx, const struct js_consumer_view *), void *ctx)
 {
     JS_ASSERT_OWNER(h->shard);
     for (size_t i = 0; i < h->consumers.hosted.count; i++) {
         struct hosted_consumer *c = h->consumers.hosted.items[i].value;
         const struct consumer_config *config = consumer_config(c->engine);
         if (is_direct(config) == direct)
-            fn(ctx, &(struct js_consumer_view){consumer_name(c->engine), config->description,
-                                               leader_of(h, c->replica), h, c->engine, c->replica});
+            fn(ctx,
+               &(struct js_consumer_view){consumer_name(c->engine), config->description,
+                                          consumer_leader_name(h, c->replica), h, c->engine, c->replica});
     }
     for (const struct consumer_replica *r = h->consumers.replicas; r != NULL; r = r->next) {
         if (consumer_replica_is_follower(r) && is_direct(&r->config) == direct)
-            fn(ctx, &(struct js_consumer_view){slice_str(r->name), r->config.description, leader_of(h, r), h,
-                                               NULL, r});
+            fn(ctx, &(struct js_consumer_view){slice_str(r->name), r->config.description,
+                                               consumer_leader_name(h, r), h, NULL, r});
     }
 }
 
@@ -276,11 +277,11 @@ struct consumer_figures js_view_consumer_figures(const struct js_consumer_view *
                                                          consumer_store_state(c->replica->instance.state));
 }
 
-/* Only a leader knows the lag of the followers. */
-void js_view_consumer_details(const struct js_consumer_view *c, struct codec_json_writer *w)
+/* A follower writes nothing: only the leader runs the consumer and knows the lag of the followers. */
+void js_view_write_consumer_details(const struct js_consumer_view *c, struct codec_json_writer *w)
 {
     if (c->engine != NULL)
-        consumer_write_order_and_dead_letters(w, c->engine);
+        consumer_write_midge_info(w, c->engine);
     if (c->engine != NULL && c->replica != NULL)
         put_cluster(c->stream, true, c->replica, w);
 }
@@ -308,7 +309,7 @@ static void write_consumers(struct hosted_stream *h, struct codec_json_writer *w
                             bool direct, int parts)
 {
     struct consumer_list list = {.writer = w, .key = key, .config = (parts & JS_VIEW_CONFIG) != 0};
-    js_view_consumers(h, direct, write_consumer, &list);
+    js_view_each_consumer(h, direct, write_consumer, &list);
     if (list.any)
         codec_json_array_end(w);
 }
@@ -402,12 +403,12 @@ struct store *js_view_stream_store(struct hosted_stream *h)
     return stream_store(h->engine);
 }
 
-void js_view_stream_details(struct hosted_stream *h, struct codec_json_writer *w)
+void js_view_write_stream_details(struct hosted_stream *h, struct codec_json_writer *w)
 {
     if (replica_group(h) != NULL)
         put_cluster(h, false, NULL, w);
     if (has_reliable_message_counts(h))
-        stream_tier_state_write(h->engine, w);
+        stream_write_tier_state(h->engine, w);
     write_origins(h, w);
 }
 

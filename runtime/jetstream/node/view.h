@@ -32,7 +32,8 @@ struct net_loop *js_view_api_loop(const struct js_node *);
 /* [API loop] Calls `fn` for each account that has JetStream. */
 void js_view_accounts(const struct js_node *, void (*fn)(void *ctx, const struct js_account_view *),
                       void *ctx);
-/* [any] Calls catalog_find_capturing_stream, and sets whether all the account's streams are known here. */
+/* [any] Returns a nonzero hash of the name of the account's stream that captures the subject and sends
+ * PubAcks, or 0 if there is none. *is_certain says whether all the account's streams are known. */
 uint32_t js_view_find_capturing_stream(const struct js_node *, slice account, slice subject,
                                        bool *is_certain);
 /* [API loop] Returns the number of requests in the API queues of the accounts. */

@@ -149,7 +149,7 @@ static double reserved_in_tier(const struct catalog_account *m, unsigned tier, e
  * here are checked, because the others may have no limit of their own. */
 static void find_account_limits(const struct js_account *a, const struct finding_sink *sink)
 {
-    const struct catalog_account *m = catalog_account(a->node->meta, a->account->name);
+    const struct catalog_account *m = catalog_find_account(a->node->meta, a->account->name);
     if (m != NULL && m->limit_refusals > 0)
         problem_report(sink, PROBLEM_REQUESTS_REFUSED,
                        (struct finding){.account = a->account->name,

@@ -8,7 +8,7 @@
 #include "base/problem.h"
 #include "jetstream/node/view.h"
 
-/* A new stream passes the health probe for this long while it starts. */
+/* For this long after its creation, a stream that is still starting passes the health check. */
 #define JS_CREATION_NS (5 * NS_PER_SECOND)
 
 /* [API loop] Reports what keeps this server from being a current member of the meta group, or from using its

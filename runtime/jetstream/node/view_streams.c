@@ -171,9 +171,9 @@ static void check_publishes(const struct hosted_stream *h, struct finding about,
                        (unsigned long long)service.mqtt_refusals);
 }
 
-/* Returns true if the consumer at this position cannot have a problem, and its deliver subject cannot reach
- * the API. A scan then skips it, which saves the cache misses in its engine. */
-static bool can_skip_consumer(const struct hosted_stream *h, size_t i)
+/* Returns true if consumer `i` cannot have a problem and its deliver subject cannot reach the API. A problem
+ * scan then skips it, which avoids cache misses in the consumer's engine. */
+static bool may_skip_consumer_in_scan(const struct hosted_stream *h, size_t i)
 {
     const struct names *all = &h->consumers.hosted;
     const struct hosted_consumer *c = all->items[i].value;
@@ -185,10 +185,10 @@ static bool can_skip_consumer(const struct hosted_stream *h, size_t i)
            (c->target_initial == 0 || api_guard_first_byte_rules_out_api(h->account, c->target_initial));
 }
 
-static void update_skip_scan_flag(struct hosted_consumer *c)
+static void update_skip_problem_scan_flag(struct hosted_consumer *c)
 {
     const slice target = consumer_config(c->engine)->deliver_subject;
-    consumer_bind_skip_scan_flag(c->engine, &c->is_calm);
+    consumer_register_skip_scan_flag(c->engine, &c->is_calm);
     c->target_initial = target.len == 0 || api_guard_is_inbox(target) ? 0 : target.ptr[0];
     c->is_calm &= target.len == 0 || target.ptr[0] != 0;
 }
@@ -208,7 +208,7 @@ static void check_targets(const struct hosted_stream *h, struct finding about,
                        LOG_SLICE(about.subject));
     for (size_t i = 0; i < h->consumers.hosted.count; i++) {
         const struct hosted_consumer *c = h->consumers.hosted.items[i].value;
-        if (can_skip_consumer(h, i))
+        if (may_skip_consumer_in_scan(h, i))
             continue;
         about.subject = consumer_config(c->engine)->deliver_subject;
         if (api_guard_reaches_api(d, h->account, about.subject))
@@ -217,7 +217,7 @@ static void check_targets(const struct hosted_stream *h, struct finding about,
     }
 }
 
-static void append_subject_without_consumer(void *ctx, slice subject, uint64_t jobs)
+static void append_unconsumed_subject(void *ctx, slice subject, uint64_t jobs)
 {
     struct codec_out *detail = ctx;
     char count[32];
@@ -231,7 +231,7 @@ static void report_unconsumed_messages(const struct hosted_stream *h, struct fin
 {
     SCOPED_OUT unmatched = MUST_OUT;
     if (hosted_stream_leads(h) && hosted_stream_is_ready(h))
-        stream_each_subject_without_consumer(h->engine, append_subject_without_consumer, &unmatched);
+        stream_each_subject_without_consumer(h->engine, append_unconsumed_subject, &unmatched);
     if (unmatched.len > 0)
         problem_report(sink, PROBLEM_JOBS_UNMATCHED, about, "%.*s", LOG_SLICE(codec_out_slice(&unmatched)));
     const struct overdue_jobs jobs = stream_overdue_jobs(h->engine);
@@ -291,9 +291,9 @@ static size_t check_consumers(const struct hosted_stream *h, struct finding abou
     hosted_consumers_find_failed(h, report_failed_consumer, &(struct consumer_search){about, sink});
     for (size_t i = 0; i < h->consumers.hosted.count; i++) {
         struct hosted_consumer *c = h->consumers.hosted.items[i].value;
-        if (!is_stopped && can_skip_consumer(h, i))
+        if (!is_stopped && may_skip_consumer_in_scan(h, i))
             continue;
-        update_skip_scan_flag(c);
+        update_skip_problem_scan_flag(c);
         about.consumer = h->consumers.hosted.items[i].name;
         struct silencer silencer,
             not_unread = {{pass_unless_silenced, &not_unread}, sink, {.has[PROBLEM_CONSUMER_UNREAD] = true}};

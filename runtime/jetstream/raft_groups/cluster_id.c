@@ -53,7 +53,7 @@
 #include <stdio.h>
 
 #define HELLO_TTL (5 * RAFT_S)
-/* How long a server waits for other servers to state their cluster IDs. The Go server states none. */
+/* How long a server waits for other servers to announce their cluster IDs. A Go server never does. */
 #define GRACE RAFT_S
 
 /* The offsets in a hello. Later releases may append fields. */
@@ -132,17 +132,17 @@ static void send_hello(struct js_cluster *c, bool wants_reply)
     size_t size = AT_MEMBERS + members * sizeof(raft_id);
     size += js_volumes_write(c, s.peers.ids, members, body + size);
     size += js_generations_encode(c, s.peers.ids, members, body + size);
-    js_restarts_record_committed_restart(c, &s);
+    js_restarts_record_once_committed(c, &s);
     const uint64_t unled = c->restarts.unled * RAFT_MS, wall = (uint64_t)env_wall_ns(c->options.env);
     put_u64(body + size, unled != 0 && unled < wall ? unled : wall);
     size += sizeof(uint64_t);
-    size += js_restarts_encode_history(c, body + size);
-    size += js_startup_quorums_encode(c, body + size);
+    size += js_restarts_encode_for_hello(c, body + size);
+    size += js_meetings_encode(c, body + size);
     js_wire_publish(wire_of(c), wire_of(c)->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY,
                     slice_make(body, size));
 }
 
-void js_identity_announce_cluster_id(struct js_cluster *c)
+void js_identity_send_hello(struct js_cluster *c)
 {
     if (c->meta.group != NULL)
         send_hello(c, false);
@@ -283,7 +283,7 @@ struct census {
     bool all_agree;
     /* The number of members that have announced an earlier term than our last entry's (rule 10). */
     uint32_t behind;
-    bool branched, branch_leads; /* A member's history contradicts ours; such a member has a leader. */
+    bool branched, branch_leads; /* A member's history contradicts ours (rule 13); it has a leader. */
 };
 
 static struct census take_census(const struct js_cluster *c, const struct raft_status *s)
@@ -433,7 +433,7 @@ static bool log_foreign(const struct js_cluster *c, const struct js_hello *h)
     return p != NULL;
 }
 
-/* Decides whether this server must stay out of the cluster, by rules 5, 10 and 13 at the top of this file. */
+/* Keeps this server out of the cluster if its cluster ID or history conflicts (rules 5, 10 and 13 above). */
 static struct census update_kept_out(struct js_cluster *c)
 {
     struct js_identity *d = &c->identity;
@@ -500,31 +500,31 @@ bool js_identity_may_join(struct js_cluster *c, bool connected)
 /* ---- messages ---- */
 
 /* Returns the hello message from its clock field onward, or an empty slice. */
-static slice hello_bytes_from_clock_field(slice hello)
+static slice skip_to_clock_field(slice hello)
 {
     const size_t count = members_of(hello).len / sizeof(raft_id);
     return slice_from(hello, AT_MEMBERS + count * sizeof(raft_id) + JS_VOLUMES_SIZE(count) +
                                  JS_GENERATIONS_SIZE(count));
 }
 
-/* Returns whether the sender was restored to a time before the restart that began `term`, and has started
- * with a clock before that restart. A term is the time of its restart in milliseconds (raft/rollback.c). */
-static bool is_sender_state_older_than_restart(const struct js_hello *h, slice hello, uint64_t term)
+/* Returns whether the sender's stored term and its start time both lie before the quorum restart at which
+ * `term` began. They are comparable because a restart sets the term to the time in ms (raft/rollback.c). */
+static bool is_senders_state_before_restart(const struct js_hello *h, slice hello, uint64_t term)
 {
-    const slice wall = hello_bytes_from_clock_field(hello);
+    const slice wall = skip_to_clock_field(hello);
     return h->founded && term - h->term > RAFT_TERM_LEAP && wall.len >= sizeof(uint64_t) &&
            (int64_t)get_u64(wall.ptr) / RAFT_MS < (int64_t)term;
 }
 
 static void compare_histories(const struct js_cluster *c, struct js_hello *h, slice hello)
 {
-    const slice wall = hello_bytes_from_clock_field(hello), restarts = slice_from(wall, sizeof(uint64_t));
+    const slice wall = skip_to_clock_field(hello), restarts = slice_from(wall, sizeof(uint64_t));
     if (h->id != c->identity.id || !h->founded || h->blank || h->server == c->self || restarts.len == 0 ||
         !is_member(c, h->server) || is_blank(c))
         return;
     h->clock = get_u64(wall.ptr) / RAFT_MS;
     h->branched = js_restarts_has_member_diverged(c, restarts);
-    js_startup_quorums_compare_with_member(c, h, restarts);
+    js_meetings_compare_with_member(c, h, restarts);
 }
 
 bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
@@ -549,9 +549,8 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
     h.recalls = h.id != 0 && js_volumes_own_differs(c, volumes, own_place) &&
                 follow_recall(c, h.server, members, m->came);
     const struct raft_status s = js_group_state(c->meta.group);
-    h.behind =
-        h.term < s.pterm && (h.leader != 0 || is_sender_state_older_than_restart(&h, m->data, s.pterm));
-    const slice restarts = slice_from(hello_bytes_from_clock_field(m->data), sizeof(uint64_t));
+    h.behind = h.term < s.pterm && (h.leader != 0 || is_senders_state_before_restart(&h, m->data, s.pterm));
+    const slice restarts = slice_from(skip_to_clock_field(m->data), sizeof(uint64_t));
     compare_histories(c, &h, m->data);
     const struct js_hello *before = hello_of(c, h.server, m->came);
     bool foreign = is_foreign(c, &h), was_foreign = is_foreign(c, before);
@@ -561,8 +560,8 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
         js_peers_linked(c->peers, h.server, !foreign);
     if (!foreign && !d->kept_out && h.server == s.leader && h.leader == s.leader && h.term == s.term &&
         s.current) {
-        js_restarts_adopt_from_leader(c, restarts);
-        js_startup_quorums_adopt_from_leader(c, js_restarts_skip_encoded_history(restarts));
+        js_restarts_adopt_leaders_list(c, restarts);
+        js_meetings_adopt_leaders_list(c, js_restarts_bytes_after_list(restarts));
     }
     if (d->id == 0 && s.leading)
         choose_cluster_id(c, &s);
@@ -571,10 +570,10 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
         store_cluster_id(c, h.id);
     bool needed = !foreign && !is_rival(c, &h) && js_volumes_read(c, h.server, volumes, own_place);
     if (!foreign && !is_rival(c, &h))
-        needed |= js_generations_merge_from_member(
+        needed |= js_generations_merge_hello(
             c, h.server, members, slice_from(volumes, JS_VOLUMES_SIZE(members.len / sizeof(raft_id))));
     if (h.meets)
-        needed |= js_startup_quorums_merge_from_member(c, js_restarts_skip_encoded_history(restarts));
+        needed |= js_meetings_merge_hello(c, js_restarts_bytes_after_list(restarts));
     if (needed || body[AT_WANTS_REPLY] != 0)
         send_hello(c, false);
     if (claims_us(c, &h))
@@ -701,9 +700,9 @@ int js_identity_open(struct js_cluster *c)
     if (error == 0)
         error = js_generations_open(c);
     if (error == 0)
-        error = js_restarts_open(c);
+        error = js_restarts_load_from_disk(c);
     if (error == 0)
-        error = js_startup_quorums_load(c);
+        error = js_meetings_load(c);
     if (error != 0)
         return error;
     js_member_names_open(c);

@@ -22,7 +22,7 @@
 #define REPORT_LASTS  (15 * RAFT_S)
 /* How long a stream's replica may lag before this server hands over the consumers that it leads. */
 #define LAG_TOLERATED (2 * RAFT_S)
-/* A turn of the API loop that has used the disk and lasts this long counts as a disk that hangs. */
+/* The disk counts as hung when a turn of the API loop that uses it lasts this long. */
 #define API_HANGS_AFTER (6 * RAFT_S)
 
 enum {
@@ -308,7 +308,7 @@ void js_fitness_watch_for_api_loop_hang(void *wire)
             c->options.log, LOG_WRN,
             "JetStream's API waits for the disk. This server gives up what it leads where another one "
             "can serve");
-    if (hangs || w->saw_api_hang) /* A review after the hang lets the groups campaign again. */
+    if (hangs || w->saw_api_hang) /* Check fitness once more after the hang, so groups campaign again. */
         c->options.review(l, c->options.meta_ctx);
     w->saw_api_hang = hangs;
     net_arm(l, &w->watch, l->now + API_HANGS_AFTER / 3, js_fitness_watch_for_api_loop_hang, w);

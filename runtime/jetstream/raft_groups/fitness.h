@@ -1,9 +1,8 @@
 /* fitness.h: whether a server can serve. Elections, handovers and placement all use this one check.
  *
  * A server *can serve* a stream if it is available (peers.h), its disk makes progress and has room, its clock
- * agrees with the others, and its replica of that stream is current and within the server's storage limit,
- * and reaches its tier. The answer is a preference and never a veto: where no server qualifies, the callers
- * choose as if all did.
+ * agrees with the others, and its replica of that stream is current, fits the storage limit and can reach its
+ * tier. This is only a preference: if no server qualifies, the callers choose as if all did.
  *
  * A server *has failed* if its disk has lately refused a write, or hung. It may then know of no leader,
  * although the others have one. So it leaves replies to the members that have not failed, if there are any.
@@ -31,8 +30,8 @@ bool js_peer_can_serve(const struct js_peer *, uint64_t stream);
  * failed. */
 bool js_peer_has_failed(const struct js_peer *);
 bool js_peer_is_sound(const struct js_peer *);
-/* [any] Returns whether the server, which may be NULL, has reported that its memory budget admits no new
- * stream or consumer. Unlike the other results in this file, this one rules the server out. */
+/* [any] Returns whether the server, which may be NULL, has reported that it has no memory for another stream
+ * or consumer. Placement refuses such a server, whereas it only avoids one that fails the other checks. */
 bool js_peer_lacks_memory(const struct js_peer *);
 
 /* ---- this server ---- */

@@ -1,13 +1,13 @@
-/* Notices a member that has started on an earlier snapshot of its own volume.
+/* Detects a member that has started on an earlier snapshot of its own volume.
  *
- * A volume's *generation* is a number in a file. It grows, at most twice a second, after a stream that has no
- * other copy has stored a message. A hello (cluster_id.c) ends with the generation that its sender knows of
- * each member's volume, and a member states only a durable generation of its own. So a volume is *outdated*
- * if another member knows a higher one. It takes that generation over after the streams have been marked.
+ * A volume's *generation* is a number in a file. It grows, at most twice a second, after an unreplicated
+ * stream has stored a message. A hello (cluster_id.c) lists the generations that its sender knows for all
+ * members, and a member announces its own only once it is durable. A volume is *outdated* if another member
+ * knows a higher generation. The server adopts that one after writing marker files for the affected streams.
  *
- * The upper half grows with the first change after a start, and when a stream has come to the volume. The
- * other members keep only that half on their disks. The rest lives in the memory of those that run, so a
- * whole cluster can return to snapshots that were taken at different moments of one run. */
+ * The number's upper 32 bits grow at the first change after a start, and when a stream moves to the volume.
+ * Other members save only those bits on disk. So if all members are restored from snapshots that were taken
+ * at different moments of one server run, no volume counts as outdated. */
 #include "jetstream/raft_groups/manager_private.h"
 
 #include "base/must.h"
@@ -17,8 +17,8 @@
 
 #define UPPER_STEP (UINT64_C(1) << 32)
 
-/* The sizes in the two files. One has this volume's generation and its complement. The other has records of a
- * server, its volume and the upper half of its generation. */
+/* The sizes of the two file formats. One file has this volume's generation and its bitwise complement. The
+ * other has a record per member: its ID, its volume ID and the high 32 bits of its generation. */
 enum { OWN_SIZE = 16, RECORD_SIZE = 24 };
 
 struct js_generation_write {
@@ -82,7 +82,8 @@ static void save_member_generations(const struct js_cluster *c)
                     store_rc_text(files_rc(rc)));
 }
 
-static void record(struct js_cluster *c, const struct raft_status *s, struct js_generation_record r)
+static void record_member_generation(struct js_cluster *c, const struct raft_status *s,
+                                     struct js_generation_record r)
 {
     struct js_generations *g = &c->generations;
     bool lasts = r.generation / UPPER_STEP != known_volume_generation(c, r.server, r.volume) / UPPER_STEP;
@@ -117,7 +118,7 @@ static void mark_own_volume_outdated(struct js_cluster *c, uint64_t stated)
     g->stated = stated;
 }
 
-bool js_generations_merge_from_member(struct js_cluster *c, raft_id sender, slice members, slice part)
+bool js_generations_merge_hello(struct js_cluster *c, raft_id sender, slice members, slice part)
 {
     struct js_generations *g = &c->generations;
     const struct raft_status s = js_group_state(c->meta.group);
@@ -134,7 +135,7 @@ bool js_generations_merge_from_member(struct js_cluster *c, raft_id sender, slic
         uint64_t known = known_volume_generation(c, r.server, r.volume);
         is_behind |= r.generation < known;
         if (r.generation > known && r.server != c->self)
-            record(c, &s, r);
+            record_member_generation(c, &s, r);
         else if (r.generation > known && r.generation > g->stated)
             mark_own_volume_outdated(c, r.generation);
     }
@@ -164,7 +165,7 @@ static void on_written(struct storage_job *job, int rc)
     g->write = NULL;
     if (rc == 0) {
         g->own = w->generation;
-        js_identity_announce_cluster_id(c);
+        js_identity_send_hello(c);
     } else { /* The storage has logged the failure, and the next tick tries again. */
         g->is_lasting = true;
         atomic_store(&g->has_changed, true);
@@ -209,7 +210,7 @@ void js_generations_tick(struct js_cluster *c)
     if (js_cluster_is_volume_outdated(c) || !upper->has_compared(c->options.meta_ctx) || g->write != NULL)
         return;
     if (g->accepted > g->own) {
-        (void)write_own_generation(c, g->accepted); /* The next tick tries again. */
+        (void)write_own_generation(c, g->accepted); /* On failure the next tick retries. */
     } else if (c->api_loop->now >= g->grows_at && atomic_exchange(&g->has_changed, false)) {
         bool is_lasting = g->is_lasting;
         g->is_lasting = false;
@@ -221,7 +222,7 @@ void js_generations_tick(struct js_cluster *c)
     }
 }
 
-bool js_cluster_on_unreplicated_write(struct js_cluster *c)
+bool js_cluster_test_and_set_dirty(struct js_cluster *c)
 {
     atomic_bool *has_changed = &c->generations.has_changed;
     return !atomic_load_explicit(has_changed, memory_order_relaxed) && !atomic_exchange(has_changed, true);
@@ -237,7 +238,8 @@ void js_cluster_raise_volume_generation(struct js_cluster *c, bool is_lasting)
 
 /* ---- lifecycle ---- */
 
-/* A damaged file counts as an old generation, so that the streams stay offline until an operator acts. */
+/* A damaged file counts as generation 0. The other members then know a higher one, so the volume counts as
+ * outdated, and its unreplicated streams stay offline until an operator acts. */
 int js_generations_open(struct js_cluster *c)
 {
     struct js_generations *g = &c->generations;

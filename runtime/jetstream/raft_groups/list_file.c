@@ -1,5 +1,5 @@
-/* Saves and loads the lists of restarts.c and meetings.c. A file has a CRC-32C of the rest, a number of 8
- * bytes, and the list. */
+/* Saves and loads the lists of restarts.c and meetings.c. A file consists of a CRC-32C of the remaining
+ * bytes, a u64 whose meaning the caller defines, and the list. */
 #include "jetstream/raft_groups/manager_private.h"
 
 #include "base/crc32c.h"

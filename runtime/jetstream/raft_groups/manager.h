@@ -47,7 +47,7 @@ struct js_group_config {
     bool fresh;
     bool preferred;                 /* chosen as the first leader, so it campaigns at once */
     bool learner;                   /* joins a group that has data, and does not vote until it is a member */
-    struct raft_log *former_log;    /* the in-memory log from before a close, or NULL */
+    struct raft_log *former_log;    /* the in-memory log saved when the group last closed, or NULL */
     const struct raft_upper *upper; /* The callbacks, which are copied. */
     void *ctx;
 };
@@ -120,7 +120,7 @@ static inline enum raft_rc js_group_event(struct raft_group *g, struct raft_even
     e.now = raft_group_now(g);
     return raft_node_event(raft_group_node(g), &e, NULL);
 }
-/* [shard] Like js_group_event, for the events of raft_node_step_ignoring_result. */
+/* [shard] Like js_group_event, for an event whose refusal needs no handling. */
 static inline void js_group_notify(struct raft_group *g, struct raft_event e)
 {
     (void)js_group_event(g, e);
@@ -203,9 +203,8 @@ struct js_meta_upper {
     bool (*begin_again)(void *ctx);
     /* Returns whether the stored streams have been compared with the current assignments. May be NULL. */
     bool (*has_compared)(void *ctx);
-    /* Is called once a second while js_cluster_is_volume_outdated. May be NULL. If set, `has_compared` must
-     * be too.
-     */
+    /* Closes the affected streams. It is called once a second while js_cluster_is_volume_outdated is true.
+     * May be NULL. If it is set, `has_compared` must be set as well. */
     void (*review_outdated)(void *ctx);
 };
 
@@ -219,16 +218,17 @@ const char *js_cluster_health_error(const struct js_cluster *, char text[JS_HEAL
 bool js_cluster_is_kept_out(const struct js_cluster *);
 /* [API loop] Returns true if the cluster saw this server on another volume before this start. */
 bool js_cluster_had_other_volume(const struct js_cluster *);
-/* [API loop] Returns true if the cluster has seen a later state of this server's volume (generations.c).
- * js_cluster_accept_volume_rollback ends that, and must wait until the affected streams are durably marked.
- */
+/* [API loop] Returns true if the cluster has seen a later state of this server's volume (generations.c). Call
+ * js_cluster_accept_volume_rollback to clear that, once the affected streams have durable marker files. */
 bool js_cluster_is_volume_outdated(const struct js_cluster *);
 void js_cluster_accept_volume_rollback(struct js_cluster *);
-/* [any] Reports that a stream without another copy has stored a message. Returns true if the caller should
- * arrange a call of js_cluster_raise_volume_generation, which otherwise happens within a second. */
-bool js_cluster_on_unreplicated_write(struct js_cluster *);
-/* [API loop] Raises the volume's generation after a stream without another copy has stored a message, or with
- * `is_lasting` after a stream has come to this volume. */
+/* [any] Reports that an unreplicated stream has stored a message. Returns true for the first report since the
+ * generation was raised. The caller should then have the API loop call js_cluster_raise_volume_generation,
+ * which otherwise happens within a second. */
+bool js_cluster_test_and_set_dirty(struct js_cluster *);
+/* [API loop] Raises the volume's generation after an unreplicated stream has stored a message. Set
+ * `is_lasting` when a stream has moved to this volume, so that the other members store the new generation on
+ * disk. */
 void js_cluster_raise_volume_generation(struct js_cluster *, bool is_lasting);
 /* [API loop] Returns the name of a server that this one has seen, also before this start, or an empty slice.
  * It is valid until the end of the turn. */
@@ -264,7 +264,7 @@ struct js_cluster_options {
     /* [API loop] Reports the arguments of gateways_set_cluster_id, which are 0 while the server is kept out.
      * It gets connected_ctx, and may be NULL. */
     void (*identified)(void *ctx, uint64_t id, uint64_t members);
-    void (*knows_volume)(void *ctx, slice id, bool is_own); /* see js_node_options */
+    void (*knows_volume)(void *ctx, slice id, bool is_own); /* [any] Gets members' volume IDs, or is NULL. */
     void *knows_volume_ctx;
     /* This server is a leaf node whose hub may share its JetStream domain. It does not campaign for the
      * meta group until js_cluster_joins has found that the hub is separate. */

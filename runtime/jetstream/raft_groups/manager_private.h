@@ -38,7 +38,7 @@ struct js_wire {
     struct raft_group **offline; /* groups that were opened before the server was online */
     size_t offline_count, offline_cap;
     bool open;
-    struct net_timer watch; /* the timer of js_fitness_watch_for_api_loop_hang */
+    struct net_timer watch; /* Checks periodically whether the API loop is stuck on the disk. */
     bool saw_api_hang;
     int64_t read_through;                  /* the arrival time of the last message that was read */
     struct js_group_load *offered;         /* see js_group_load_offer; may be NULL */
@@ -69,7 +69,7 @@ const char *js_group_explain(const struct js_cluster *, const struct raft_group 
 
 /* ---- traffic_account.c: which account carries a group's traffic ---- */
 
-/* Allocates the record for a group of that stream of the account `owner`. */
+/* Allocates the record of which account carries the Raft traffic of a group of `owner`'s `stream`. */
 struct traffic *js_traffic_new(slice owner, slice stream);
 /* [its loop] Returns the js_stream_key of the group's stream, or JS_NO_STREAM for the meta group. */
 uint64_t js_traffic_stream(const struct js_wire *, const struct raft_group *);
@@ -210,8 +210,8 @@ struct js_balance {
 /* Checks this server's fitness, publishes its report, and starts a review of the groups. Call it once a
  * second. */
 void js_fitness_check(struct js_cluster *);
-/* [a shard] Reviews the leadership of the shard's groups while the API loop, which normally does that, is
- * stuck on the disk. It arms the timer `watch` to call it again. */
+/* [a shard] A timer callback that rearms itself. While the API loop is stuck on the disk, it checks in that
+ * loop's place whether the shard's groups should give up leadership. */
 void js_fitness_watch_for_api_loop_hang(void *wire);
 /* Takes another server's report. */
 void js_fitness_receive(struct js_cluster *, slice body);
@@ -295,10 +295,11 @@ struct js_hello {
     bool moved;    /* The sender runs on another volume than the one that this server has recorded. */
     /* The sender has an ID, and has recorded another volume for this server; see rule 12 in cluster_id.c. */
     bool recalls;
-    bool behind;   /* The sender's term is before that of our last meta entry (rule 10 in cluster_id.c). */
+    bool behind;   /* The sender's Raft term is below our last meta entry's (rule 10 in cluster_id.c). */
     bool branched; /* The sender is a member whose history contradicts ours (rule 13 in cluster_id.c). */
-    bool meets; /* The sender counts toward the quorum that this server records at its start (meetings.c). */
-    /* Set only if `meets`: the term of the sender's last meta entry, and its earliest start time in ms. */
+    bool meets;    /* The sender counts toward the quorum for this server's meeting (meetings.c). */
+    /* Set only if `meets`. `last_term` is that of the sender's last meta entry. `clock` (ms) is its earliest
+     * start since it last had a meta leader or, without such a start, its hello's time. */
     uint64_t last_term, clock;
 };
 struct js_identity {
@@ -330,7 +331,7 @@ bool js_identity_admits(const struct js_cluster *, const struct internal_msg *);
 /* Repeats requests and lets hellos expire. Call it once a second with the meta group's status. */
 void js_identity_tick(struct js_cluster *, const struct raft_status *);
 /* Sends a hello with this server's cluster ID and history (cluster_id.c), if the meta group is open. */
-void js_identity_announce_cluster_id(struct js_cluster *);
+void js_identity_send_hello(struct js_cluster *);
 
 /* ---- member_names.c: the names of the other servers; all on the API loop ---- */
 
@@ -383,33 +384,34 @@ struct js_generations {
         uint64_t generation;
     } records[RAFT_PEERS_MAX];
     size_t count;
-    uint64_t own;            /* the durable generation of this volume */
-    uint64_t stated;         /* the highest generation that others know of this volume, if above `own` */
-    uint64_t accepted;       /* the value of `stated` for which the affected streams have marker files */
-    atomic_bool has_changed; /* [any] The generation has to grow. */
-    bool is_lasting; /* The next raise increments the generation's upper half, which other members store. */
+    uint64_t own;            /* the generation that this volume has written and fsynced */
+    uint64_t stated;         /* The higher generation that other members know, after a rollback. */
+    uint64_t accepted;       /* the last `stated` that was handled, by marking streams as outdated */
+    atomic_bool has_changed; /* [any] The volume has new data, so its generation must be raised. */
+    bool is_lasting; /* The next raise increments the upper 32 bits, which other members save on disk. */
     int64_t grows_at, reply_at;
-    struct js_generation_write *write; /* the job in flight, or NULL */
+    struct js_generation_write *write; /* the write in progress, or NULL */
 };
-/* Reads the files. Returns 0 or -errno. */
+/* Reads this volume's generation and those of the members from disk. Returns 0 or -errno. */
 int js_generations_open(struct js_cluster *);
 void js_generations_close(struct js_cluster *);
 /* Writes the members' generations into a hello (cluster_id.c), and returns their size. */
 size_t js_generations_encode(const struct js_cluster *, const raft_id *members, size_t count, uint8_t *out);
-/* Reads the generations in a member's hello, which may be missing. Returns true if it needs a reply. */
-bool js_generations_merge_from_member(struct js_cluster *, raft_id sender, slice members, slice part);
-/* Calls `review_outdated` for an outdated volume, and raises the generation if due. Call it once a second. */
+/* Merges the generations in a member's hello. Returns true if the member needs a hello with newer ones. */
+bool js_generations_merge_hello(struct js_cluster *, raft_id sender, slice members, slice part);
+/* If this volume is outdated, calls js_meta_upper.review_outdated, which closes the affected streams. Raises
+ * the volume's generation if that is due. Call it once a second. */
 void js_generations_tick(struct js_cluster *);
 
 /* ---- list_file.c: a list and a number in the meta group's directory; all on the API loop ---- */
 
 struct js_list_file {
-    const char *name, *contents; /* The file's name, and what the log calls its contents after a failure. */
+    const char *name, *contents; /* The file's name, and a description of its contents for log messages. */
     size_t item_size, max;       /* The bytes of one item, and of the longest list. */
 };
-/* Replaces the file in the background, and logs a failure. */
+/* Replaces the file in the background, and logs a failure. `number` is any value to store with the list. */
 void js_list_file_save(const struct js_cluster *, const struct js_list_file *, uint64_t number, slice list);
-/* Reads the file. A missing or damaged one leaves the results as they are. Returns 0 or -errno. */
+/* Reads the file. If it is missing or damaged, the outputs stay unchanged. Returns 0 or -errno. */
 int js_list_file_load(const struct js_cluster *, const struct js_list_file *, uint64_t *number, uint8_t *list,
                       size_t *len);
 
@@ -418,34 +420,37 @@ int js_list_file_load(const struct js_cluster *, const struct js_list_file *, ui
 enum { JS_RESTART_SIZE = 32, JS_RESTARTS_MAX = UINT8_MAX * JS_RESTART_SIZE };
 
 struct js_restarts {
-    uint64_t started; /* The wall clock at this server's start, in ms, which is also the unit of terms. */
-    uint64_t unled;   /* The lowest value of `started` since this server last had a meta leader, or 0. */
-    /* The last jump between terms in this server's log, as found while it was leader in term `seen_in`. */
+    uint64_t started; /* The wall clock (ms) at this server's start, on which a restart's term is based. */
+    uint64_t unled;   /* The time (ms) of this server's first start after it last knew a meta leader, or 0. */
+    /* The last quorum restart: the meta log jumps from term `before` to `term`. Noticed in `seen_in`. */
     struct js_leap {
         uint64_t before, term, seen_in;
     } leap;
     size_t len;
     uint8_t list[JS_RESTARTS_MAX]; /* The oldest restart comes first. */
 };
-/* Reads the file. Returns 0 or -errno. */
-int js_restarts_open(struct js_cluster *);
+/* Reads the stored list of restarts. Returns 0 or -errno. */
+int js_restarts_load_from_disk(struct js_cluster *);
 /* Saves this start's time, which is kept until a meta leader is known. Call it before any group votes. */
 void js_restarts_save_start_time(struct js_cluster *);
-/* Empties the list, because the meta log is discarded. */
+/* Empties the list of restarts. Call it when the meta log is discarded. */
 void js_restarts_clear_history(struct js_cluster *);
 /* On the meta leader, records the last cluster restart once the new term has a committed entry. */
-void js_restarts_record_committed_restart(struct js_cluster *, const struct raft_status *);
+void js_restarts_record_once_committed(struct js_cluster *, const struct raft_status *);
 /* Writes the list of restarts into a hello, at most 1 + JS_RESTARTS_MAX bytes, and returns its size. */
-size_t js_restarts_encode_history(const struct js_cluster *, uint8_t *out);
-/* Adopts the list of restarts in the leader's hello, which may be empty. This server must be current. */
-void js_restarts_adopt_from_leader(struct js_cluster *, slice part);
-/* Returns whether the restarts in a hello show a diverged history that ours could beat in an election. */
+size_t js_restarts_encode_for_hello(const struct js_cluster *, uint8_t *out);
+/* Replaces this server's list of quorum restarts by the one in the leader's hello, which may be empty. This
+ * server must have caught up with the leader's log. */
+void js_restarts_adopt_leaders_list(struct js_cluster *, slice part);
+/* Returns whether a restart in a member's hello contradicts one recorded here, and is not clearly the later
+ * one. This server could then win an election, and so overwrite the member's history. */
 bool js_restarts_has_member_diverged(const struct js_cluster *, slice part);
-/* Returns the earliest start time among the hello's restarts that lie well after `term`, or UINT64_MAX. */
-uint64_t js_restarts_earliest_start_after_term(slice part, uint64_t term);
+/* Returns the earliest server start time (ms) that the hello records for any restart whose term exceeds
+ * `term` by more than RAFT_TERM_LEAP. Returns UINT64_MAX if there is no such restart. */
+uint64_t js_restarts_earliest_boot_after_term(slice part, uint64_t term);
 /* Returns the bytes of a hello that follow its list of restarts. */
-slice js_restarts_skip_encoded_history(slice part);
-/* Returns the term of the last recorded restart, or 0. */
+slice js_restarts_bytes_after_list(slice part);
+/* Returns the meta group's first term after the last recorded restart of a quorum, or 0 if there is none. */
 uint64_t js_restarts_newest_term(const struct js_cluster *);
 
 /* ---- meetings.c: the starts of a quorum that have not led to a meta leader; all on the API loop ---- */
@@ -453,27 +458,30 @@ uint64_t js_restarts_newest_term(const struct js_cluster *);
 enum { JS_MEETINGS_HEAD = 20, JS_MEETING_SIZE = 24, JS_MEETINGS_MAX = RAFT_PEERS_MAX * JS_MEETING_SIZE };
 
 struct js_meetings {
-    uint64_t claim;   /* The earliest clock in this server's last meeting; 0 once a meta leader is known. */
-    bool has_met;     /* This server has recorded a meeting since its start. */
-    bool was_claimed; /* `claim` was recorded before this server's start. */
+    uint64_t claim;   /* The earliest start time (ms) in its last meeting; 0 once it has a meta leader. */
+    bool has_met;     /* Since its start, this server has had hellos from a quorum and recorded that. */
+    bool was_claimed; /* The meeting in `claim` was read from disk, and is from an earlier run. */
     size_t len;
     uint8_t list[JS_MEETINGS_MAX]; /* The last meeting that each member has recorded. */
 };
-/* Reads the file. Returns 0 or -errno. */
-int js_startup_quorums_load(struct js_cluster *);
-/* Clears `claim`. Call it when this server leads the meta group, or has discarded the log. */
-void js_startup_quorums_on_meta_leader(struct js_cluster *);
-/* Writes the last part of a hello, which has at most JS_MEETINGS_HEAD + JS_MEETINGS_MAX bytes, and returns
- * its size. */
-size_t js_startup_quorums_encode(const struct js_cluster *, uint8_t *out);
-/* Compares a member's meetings with ours, and sets `meets` and `last_term`. Sets `branched` if only one side
- * knows of a start that elected no meta leader, and the member's terms could lose against ours. */
-void js_startup_quorums_compare_with_member(const struct js_cluster *, struct js_hello *, slice restarts);
+/* Reads the stored meetings. Returns 0 or -errno. */
+int js_meetings_load(struct js_cluster *);
+/* Makes this server's hellos stop asking others to check its last meeting for a rollback (meetings.c). Call
+ * it when this server leads the meta group, or has discarded the log. */
+void js_meetings_withdraw_start_time(struct js_cluster *);
+/* Writes the meetings, which are the last part of a hello. Returns their size, which is at most
+ * JS_MEETINGS_HEAD + JS_MEETINGS_MAX bytes. */
+size_t js_meetings_encode(const struct js_cluster *, uint8_t *out);
+/* Compares a member's meetings with this server's, and sets the hello's `meets` and `last_term`. Sets
+ * `branched` if one side has forgotten a meeting that the other announces, which shows a rollback, and this
+ * server's history has the later terms, so that it could win an election and overwrite the member's. */
+void js_meetings_compare_with_member(const struct js_cluster *, struct js_hello *, slice restarts);
 /* Merges the meetings that a member's hello lists. The caller must have stored that hello. Returns true if
  * this server has recorded a new meeting of its own, which the caller must announce. */
-bool js_startup_quorums_merge_from_member(struct js_cluster *, slice part);
-/* Adopts the list of restarts in the leader's hello, which may be empty. This server must be current. */
-void js_startup_quorums_adopt_from_leader(struct js_cluster *, slice part);
+bool js_meetings_merge_hello(struct js_cluster *, slice part);
+/* Adopts the meetings in the leader's hello, if it has any. This server must have caught up with that leader.
+ */
+void js_meetings_adopt_leaders_list(struct js_cluster *, slice part);
 
 /* ---- manager.c ---- */
 

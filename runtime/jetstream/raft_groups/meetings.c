@@ -1,25 +1,27 @@
-/* Notices a member that has run with a quorum which our history lacks, although that elected no meta leader.
+/* Detects a rollback that has made members forget a start at which a quorum was up, but elected no meta
+ * leader.
  *
- * Streams can acknowledge messages before the meta leader records a restart (restarts.c). So a server that
- * starts records a *meeting* as soon as it has hellos from a quorum, and *claims* it until it has a meta
- * leader. Servers store and pass on each member's last meeting, unless they have a restart that the meeting
- * had not reached. The quorum of a later restart has a participant, so its leader learns of the meeting, and
- * a follower takes its leader's records. A claim that a later restart lacks therefore shows a rollback. The
- * side whose clocks were later waits, whether it has the claim or the restart.
+ * Streams can ack messages before the meta leader records a restart (restarts.c). So a starting server
+ * records a *meeting* once it has hellos from a quorum, and *claims* it in its hellos until it has a meta
+ * leader. Servers store and forward each member's last meeting, unless they know of a restart after it. Any
+ * later quorum includes a participant, so its leader learns of the meeting, and followers copy the leader's
+ * records. So if servers have had a later restart and do not know a claimed meeting, they were rolled back.
+ * The servers that started later, by their clocks, then wait (rule 13 in cluster_id.c).
  *
- * Two servers are a quorum of a stream. If they are none of the meta group, they claim their last meetings
- * again. A member that knows a later meeting of theirs then sees that they have run after losing it.
+ * Two servers can be a stream's quorum without being the meta group's. They then claim their last meetings
+ * again, so that a member that knows a later meeting of theirs sees that they have lost it.
  *
- * The exception is a meeting that all other participants have lost in a crash. The servers then wait for a
- * further member, although they need not. */
+ * If all other participants lose a meeting in a crash, this looks like a rollback too. The servers then wait
+ * needlessly for one more member. */
 #include "jetstream/raft_groups/manager_private.h"
 
 #include "store/format/bytes.h"
 
-/* The fields of a meeting, 8 bytes each. The upper half of MARK counts the server's meetings, and the lower
- * half is random. REACHED is the highest term of the participants' last meta entries. */
+/* The offsets of a meeting's u64 fields. MARK is its ID: the server's count of meetings in the upper 32 bits,
+ * then random bits. REACHED is the highest term that ends any participant's meta log. */
 enum { SERVER = 0, MARK = 8, REACHED = 16 };
-/* Offsets in a hello: the term of the sender's last entry, `claim`, and the meetings' count and list. */
+/* Offsets in a hello. PART_TERM: the term of the sender's last log entry. PART_CLAIM: the earliest start time
+ * in its last meeting (js_meetings.claim). PART_COUNT and PART_LIST: the meetings that it knows. */
 enum { PART_TERM = 0, PART_CLAIM = 8, PART_COUNT = 16, PART_LIST = JS_MEETINGS_HEAD };
 static const struct js_list_file file = {"meetings", "the starts of the members", JS_MEETING_SIZE,
                                          JS_MEETINGS_MAX};
@@ -29,7 +31,7 @@ static void save(const struct js_cluster *c)
     js_list_file_save(c, &file, c->meetings.claim, slice_make(c->meetings.list, c->meetings.len));
 }
 
-int js_startup_quorums_load(struct js_cluster *c)
+int js_meetings_load(struct js_cluster *c)
 {
     struct js_meetings *m = &c->meetings;
     const int error = js_list_file_load(c, &file, &m->claim, m->list, &m->len);
@@ -39,13 +41,13 @@ int js_startup_quorums_load(struct js_cluster *c)
 
 /* ---- the list ---- */
 
-static slice own_startup_quorum_records(const struct js_cluster *c)
+static slice known_meetings(const struct js_cluster *c)
 {
     return slice_make(c->meetings.list, c->meetings.len);
 }
 
 /* Finds the list of meetings in a hello. Returns false if there is none. */
-static bool parse_startup_quorum_records(slice part, slice *list)
+static bool parse_meetings(slice part, slice *list)
 {
     const size_t len = part.len >= PART_LIST ? (size_t)get_u32(part.ptr + PART_COUNT) * JS_MEETING_SIZE : 0;
     const bool valid = part.len >= PART_LIST + len && len <= JS_MEETINGS_MAX;
@@ -53,8 +55,8 @@ static bool parse_startup_quorum_records(slice part, slice *list)
     return valid;
 }
 
-/* Returns 0 if the list has no meeting of that server. */
-static uint64_t startup_quorum_field_of_server(slice list, raft_id server, size_t field)
+/* Returns the field at offset `field` of the server's meeting, or 0 if the list has none for it. */
+static uint64_t get_meeting_field(slice list, raft_id server, size_t field)
 {
     for (size_t at = 0; at < list.len; at += JS_MEETING_SIZE) {
         if (raft_id_of((const char *)list.ptr + at + SERVER) == server)
@@ -73,7 +75,8 @@ static bool is_among(const struct raft_peers *peers, raft_id server)
 }
 
 /* Stores a member's latest meeting, and drops the meetings of removed members. */
-static void put(struct js_meetings *m, const struct raft_peers *members, const uint8_t *meeting)
+static void update_meeting_list(struct js_meetings *m, const struct raft_peers *members,
+                                const uint8_t *meeting)
 {
     size_t len = 0;
     for (size_t at = 0; at < m->len; at += JS_MEETING_SIZE) {
@@ -87,7 +90,7 @@ static void put(struct js_meetings *m, const struct raft_peers *members, const u
     memcpy(m->list + m->len - JS_MEETING_SIZE, meeting, JS_MEETING_SIZE);
 }
 
-static bool has_restart_between_terms(uint64_t term, uint64_t earlier)
+static bool is_term_gap_from_restart(uint64_t term, uint64_t earlier)
 {
     return term > earlier && term - earlier > RAFT_TERM_LEAP;
 }
@@ -96,10 +99,11 @@ static bool has_restart_between_terms(uint64_t term, uint64_t earlier)
 
 struct attendance {
     uint32_t count;
-    uint64_t reached, clock; /* The members' highest last-entry term, and earliest clock. */
+    uint64_t reached, clock; /* The members' highest last-entry term, and their lowest wall clock (ms). */
 };
 
-/* Counts this server and the members present, unless their last term shows a restart after `limit`. */
+/* Counts who is present for a quorum: this server and each member with a recent hello. A member is left out
+ * if its log shows a cluster restart after the term `limit`. */
 static struct attendance count_meeting_participants(const struct js_cluster *c, const struct raft_status *s,
                                                     uint64_t limit)
 {
@@ -107,7 +111,7 @@ static struct attendance count_meeting_participants(const struct js_cluster *c, 
     struct attendance a = {1, s->pterm, r->unled != 0 && r->unled < r->started ? r->unled : r->started};
     for (size_t i = 0; i < c->identity.count; i++) {
         const struct js_hello *h = &c->identity.hellos[i];
-        if (!h->meets || h->until <= c->api_loop->now || has_restart_between_terms(h->last_term, limit))
+        if (!h->meets || h->until <= c->api_loop->now || is_term_gap_from_restart(h->last_term, limit))
             continue;
         a.count++;
         a.reached = h->last_term > a.reached ? h->last_term : a.reached;
@@ -116,9 +120,10 @@ static struct attendance count_meeting_participants(const struct js_cluster *c, 
     return a;
 }
 
-/* Records a meeting once a quorum is present. Returns true if the meeting or `claim` is new. If the members
- * that lack a later restart are a quorum by themselves, their meeting replaces the earlier one. */
-static bool record_startup_quorum(struct js_cluster *c, const struct raft_status *s)
+/* Records a meeting once a quorum has sent hellos. Returns true if the meeting, or the start time that this
+ * server announces (js_meetings.claim), is new. If a participant's log has a later cluster restart than this
+ * server's log, the meeting is replaced once the members without that restart form a quorum. */
+static bool record_own_meeting(struct js_cluster *c, const struct raft_status *s)
 {
     struct js_meetings *m = &c->meetings;
     if (s->had_leader || s->pindex == 0)
@@ -131,25 +136,22 @@ static bool record_startup_quorum(struct js_cluster *c, const struct raft_status
         a = count_meeting_participants(c, s, UINT64_MAX);
     if (a.count < s->quorum ||
         (m->has_met &&
-         !has_restart_between_terms(
-             startup_quorum_field_of_server(own_startup_quorum_records(c), c->self, REACHED), a.reached)))
+         !is_term_gap_from_restart(get_meeting_field(known_meetings(c), c->self, REACHED), a.reached)))
         return claims_again;
     uint8_t meeting[JS_MEETING_SIZE];
     uint32_t random;
     env_random(c->options.env, &random, sizeof random);
     memcpy(meeting + SERVER, &c->self, sizeof c->self);
-    put_u64(meeting + MARK,
-            ((startup_quorum_field_of_server(own_startup_quorum_records(c), c->self, MARK) >> 32) + 1) << 32 |
-                random);
+    put_u64(meeting + MARK, ((get_meeting_field(known_meetings(c), c->self, MARK) >> 32) + 1) << 32 | random);
     put_u64(meeting + REACHED, a.reached);
-    put(m, &s->peers, meeting);
+    update_meeting_list(m, &s->peers, meeting);
     m->claim = a.clock;
     m->has_met = true;
     m->was_claimed = false;
     return true;
 }
 
-void js_startup_quorums_on_meta_leader(struct js_cluster *c)
+void js_meetings_withdraw_start_time(struct js_cluster *c)
 {
     if (c->meetings.claim == 0)
         return;
@@ -159,7 +161,7 @@ void js_startup_quorums_on_meta_leader(struct js_cluster *c)
 
 /* ---- hellos ---- */
 
-size_t js_startup_quorums_encode(const struct js_cluster *c, uint8_t *out)
+size_t js_meetings_encode(const struct js_cluster *c, uint8_t *out)
 {
     const struct js_meetings *m = &c->meetings;
     put_u64(out + PART_TERM, js_group_state(c->meta.group).pterm);
@@ -169,78 +171,75 @@ size_t js_startup_quorums_encode(const struct js_cluster *c, uint8_t *out)
     return PART_LIST + m->len;
 }
 
-/* Returns whether `other` has neither the meeting that `list` has for the server, nor a later one. */
-static bool lacks_startup_quorum_of_server(slice list, slice other, raft_id server)
+/* Compares the server's last meeting in two lists. Returns false if `other` has the same or a later one. */
+static bool does_other_list_lack_meeting(slice list, slice other, raft_id server)
 {
-    const uint64_t mark = startup_quorum_field_of_server(list, server, MARK),
-                   known = startup_quorum_field_of_server(other, server, MARK);
+    const uint64_t mark = get_meeting_field(list, server, MARK),
+                   known = get_meeting_field(other, server, MARK);
     return known != mark && known >> 32 <= mark >> 32;
 }
 
-void js_startup_quorums_compare_with_member(const struct js_cluster *c, struct js_hello *h, slice restarts)
+void js_meetings_compare_with_member(const struct js_cluster *c, struct js_hello *h, slice restarts)
 {
     const struct js_meetings *m = &c->meetings;
-    const slice own = own_startup_quorum_records(c), part = js_restarts_skip_encoded_history(restarts);
+    const slice own = known_meetings(c), part = js_restarts_bytes_after_list(restarts);
     slice list;
-    if (!parse_startup_quorum_records(part, &list))
+    if (!parse_meetings(part, &list))
         return;
     const uint64_t claim = get_u64(part.ptr + PART_CLAIM), restart = js_restarts_newest_term(c),
-                   reached = startup_quorum_field_of_server(own, c->self, REACHED);
+                   reached = get_meeting_field(own, c->self, REACHED);
     const bool claims_conflict = claim != 0 && m->claim != 0 &&
-                                 lacks_startup_quorum_of_server(own, list, c->self) &&
-                                 lacks_startup_quorum_of_server(list, own, h->server);
+                                 does_other_list_lack_meeting(own, list, c->self) &&
+                                 does_other_list_lack_meeting(list, own, h->server);
     h->last_term = get_u64(part.ptr + PART_TERM);
+    h->branched |= h->leader == 0 && claim != 0 && !is_term_gap_from_restart(claim, restart) &&
+                   is_term_gap_from_restart(restart, get_meeting_field(list, h->server, REACHED)) &&
+                   get_meeting_field(list, h->server, MARK) != get_meeting_field(own, h->server, MARK);
     h->branched |=
-        h->leader == 0 && claim != 0 && !has_restart_between_terms(claim, restart) &&
-        has_restart_between_terms(restart, startup_quorum_field_of_server(list, h->server, REACHED)) &&
-        startup_quorum_field_of_server(list, h->server, MARK) !=
-            startup_quorum_field_of_server(own, h->server, MARK);
-    h->branched |=
-        m->was_claimed && lacks_startup_quorum_of_server(own, list, c->self) &&
-        (has_restart_between_terms(m->claim, js_restarts_earliest_start_after_term(restarts, reached)) ||
-         (claims_conflict && has_restart_between_terms(m->claim, claim)));
-    /* A server that lacks our last meeting must not count: a new meeting would hide the rollback. */
-    h->meets = !h->branched && !(claims_conflict && has_restart_between_terms(claim, m->claim)) &&
-               (m->claim == 0 || !has_restart_between_terms(h->last_term, reached) ||
-                startup_quorum_field_of_server(list, c->self, MARK) ==
-                    startup_quorum_field_of_server(own, c->self, MARK));
+        m->was_claimed && does_other_list_lack_meeting(own, list, c->self) &&
+        (is_term_gap_from_restart(m->claim, js_restarts_earliest_boot_after_term(restarts, reached)) ||
+         (claims_conflict && is_term_gap_from_restart(m->claim, claim)));
+    /* If a member lacks this server's last meeting, one of the two may have been rolled back. A new meeting
+     * would replace that evidence, so the member does not count toward its quorum. */
+    h->meets = !h->branched && !(claims_conflict && is_term_gap_from_restart(claim, m->claim)) &&
+               (m->claim == 0 || !is_term_gap_from_restart(h->last_term, reached) ||
+                get_meeting_field(list, c->self, MARK) == get_meeting_field(own, c->self, MARK));
 }
 
-bool js_startup_quorums_merge_from_member(struct js_cluster *c, slice part)
+bool js_meetings_merge_hello(struct js_cluster *c, slice part)
 {
     const struct raft_status s = js_group_state(c->meta.group);
     slice list;
     bool changed = false;
-    if (!parse_startup_quorum_records(part, &list) || slice_eq(list, own_startup_quorum_records(c)))
+    if (!parse_meetings(part, &list) || slice_eq(list, known_meetings(c)))
         list = SLICE_EMPTY;
     for (size_t at = 0; at < list.len; at += JS_MEETING_SIZE) {
         const uint8_t *meeting = list.ptr + at;
         const raft_id server = raft_id_of((const char *)meeting + SERVER);
         if (server == c->self ||
-            get_u64(meeting + MARK) <=
-                startup_quorum_field_of_server(own_startup_quorum_records(c), server, MARK) ||
-            has_restart_between_terms(js_restarts_newest_term(c), get_u64(meeting + REACHED)) ||
+            get_u64(meeting + MARK) <= get_meeting_field(known_meetings(c), server, MARK) ||
+            is_term_gap_from_restart(js_restarts_newest_term(c), get_u64(meeting + REACHED)) ||
             !is_among(&s.peers, server))
             continue;
-        put(&c->meetings, &s.peers, meeting);
+        update_meeting_list(&c->meetings, &s.peers, meeting);
         changed = true;
     }
-    const bool has_met = record_startup_quorum(c, &s);
+    const bool has_met = record_own_meeting(c, &s);
     if (changed || has_met)
         save(c);
     return has_met;
 }
 
-void js_startup_quorums_adopt_from_leader(struct js_cluster *c, slice part)
+void js_meetings_adopt_leaders_list(struct js_cluster *c, slice part)
 {
     struct js_meetings *m = &c->meetings;
     slice list;
-    const bool has_list = parse_startup_quorum_records(part, &list);
-    /* The leader has recorded no restart since its `claim`. */
+    const bool has_list = parse_meetings(part, &list);
+    /* Keep the local list while the leader still claims its meeting: it has not recorded the restart yet. */
     if (has_list && get_u64(part.ptr + PART_CLAIM) != 0)
         return;
-    if (!has_list || slice_eq(list, own_startup_quorum_records(c))) {
-        js_startup_quorums_on_meta_leader(c);
+    if (!has_list || slice_eq(list, known_meetings(c))) {
+        js_meetings_withdraw_start_time(c);
         return;
     }
     memcpy(m->list, slice_ptr(list), list.len);

@@ -100,8 +100,8 @@ static void report_leader(struct js_cluster *c)
         return;
     }
     log_inf(c->options.log, "Self is new JetStream cluster metadata leader");
-    if (c->restarts.unled != 0) /* Sending a hello records this restart, and announces it to the followers. */
-        js_identity_announce_cluster_id(c);
+    if (c->restarts.unled != 0) /* The hello records the quorum's restart, and tells the followers. */
+        js_identity_send_hello(c);
     advise_elected(c);
     js_meta_request_statsz(c);
     check_size(c);
@@ -148,7 +148,7 @@ bool js_meta_discard(struct js_cluster *c, const struct raft_peers *members)
         return false;
     raft_node_discard(raft_group_node(c->meta.group), members);
     js_restarts_clear_history(c);
-    js_startup_quorums_on_meta_leader(c);
+    js_meetings_withdraw_start_time(c);
     return true;
 }
 

@@ -144,7 +144,7 @@ static bool same_domain(const struct peer_table *b, slice domain)
     return domain.len == 0 || ours.len == 0 || slice_eq(domain, ours);
 }
 
-static bool is_selectable_go_server(const struct js_peer *p)
+static bool is_go_server_that_accepts_streams(const struct js_peer *p)
 {
     return p->selectable && !p->is_midge;
 }
@@ -157,7 +157,7 @@ static void warn_that_peer_is_go_server(const struct peer_table *b, slice name)
             LOG_SLICE(name));
 }
 
-/* A meta group member is never of another cluster. A group without entries may not know its members. */
+/* Returns true for a non-member with another cluster name. While the meta log is empty it returns false. */
 static bool is_of_other_cluster(const struct js_cluster *c, const struct js_peer *p)
 {
     if (c->meta.group == NULL || slice_eq(p->cluster, c->options.cluster))
@@ -187,7 +187,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
         peer_event_free(told);
         return;
     }
-    /* The Go server announces lame duck mode only by its event. */
+    /* A Go server announces lame duck mode only once, in an event, so keep the flag. */
     peer.lame_duck |= k != NULL && k->peer.lame_duck && slice_eq(k->peer.server_id, peer.server_id);
     peer.evacuated = k != NULL && k->peer.evacuated && slice_eq(k->peer.server_id, peer.server_id);
     peer.report = k != NULL ? k->peer.report : NULL;
@@ -201,7 +201,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
     struct known before = *k;
     *k = (struct known){.peer = peer, .told = told, .heard = b->cluster->api_loop->now};
     publish_table(b);
-    if (is_selectable_go_server(&peer) && !is_selectable_go_server(&before.peer))
+    if (is_go_server_that_accepts_streams(&peer) && !is_go_server_that_accepts_streams(&before.peer))
         warn_that_peer_is_go_server(b, peer.name);
     if (before.told != NULL)
         epoch_retire(&b->cluster->api_loop->reader, &before.told->dead, free_retired_event);
@@ -315,7 +315,7 @@ static void check(void *ctx)
 
 /* ---- lifecycle ---- */
 
-/* Adds an entry for this server, which serves until its own STATSZ event arrives. */
+/* Adds a provisional entry for this server, which its own STATSZ event later replaces. */
 static void add_self(struct peer_table *b)
 {
     const struct js_cluster_options *o = &b->cluster->options;

@@ -22,13 +22,13 @@ raft_id js_peer_id(slice server_name);
 /* Bits of the `flags` that a clustered server announces, far above the Go server's. */
 #define JS_PEER_MIDGE \
     (UINT64_C(1) << 12 | UINT64_C(1) << 17 | UINT64_C(1) << 25) /* midge sets all three bits */
-/* The server's monitoring port has a password. */
+/* The announcing server requires a password on its monitoring port. */
 #define JS_PEER_HTTP_PASSWORD (UINT64_C(1) << 20)
 #define JS_PEER_TIER          (UINT64_C(1) << 26)
 #define JS_PEER_LAME_DUCK     (UINT64_C(1) << 27)
-/* A midge server serves $SYS.REQ.SERVER.<id>.PENDING. The body is the `_R_` reply subject of a
- * request that it has imported into the system account. It replies "true" while the client waits, and "false"
- * after the request was answered or when the client has been gone for a while. */
+/* On $SYS.REQ.SERVER.<id>.PENDING, a peer asks a midge server whether its client still awaits an API reply.
+ * The body is the request's `_R_` reply subject in the system account. The server replies "true", or "false"
+ * once the request was answered or the client has been gone for a while. */
 #define JS_PEER_PENDING_REQUEST "PENDING"
 
 struct js_report;
@@ -45,13 +45,13 @@ struct js_peer {
     bool jetstream;  /* The server runs JetStream. */
     bool selectable; /* The server has reported its JetStream limits, so streams may be placed on it. */
     bool binary_snapshots, account_nrg;
-    /* The server announces JS_PEER_MIDGE. Any other is treated as a Go server, which lacks ordering by key,
-     * dead letters, backoff, MQTT's queues, handovers, reports of erases, and meta entries above
+    /* The server announces JS_PEER_MIDGE. Any other server is treated as a Go server, which lacks ordering by
+     * key, dead letters, backoff, MQTT queues, handovers, erase reports, and meta entries above
      * META_ENTRY_OLDER_MAX. */
     bool is_midge;
     bool is_outsider;   /* At its last report the server was in another cluster, outside the meta group. */
     bool has_tier;      /* its configuration has a tier */
-    bool has_open_port; /* It has reported to this process that its monitoring port has no password. */
+    bool has_open_port; /* The peer has reported since our start that its monitoring has no password. */
     bool has_clock;
     int64_t clock;     /* The peer's wall clock minus this server's monotonic clock, in ns. */
     int64_t own_clock; /* This server's wall clock minus its monotonic clock, in ns, when `clock` arrived. */

@@ -24,7 +24,7 @@ static size_t find(const struct js_volumes *v, raft_id server)
     return at;
 }
 
-static void pass_member_volume_to_callback(const struct js_cluster *c, raft_id volume)
+static void call_knows_volume_callback(const struct js_cluster *c, raft_id volume)
 {
     if (c->options.knows_volume != NULL)
         c->options.knows_volume(c->options.knows_volume_ctx, slice_make(&volume, sizeof volume), false);
@@ -44,7 +44,7 @@ int js_volumes_open(struct js_cluster *c)
         v->count = file.len / sizeof v->records[0];
     }
     for (size_t i = 0; i < v->count; i++)
-        pass_member_volume_to_callback(c, v->records[i].volume);
+        call_knows_volume_callback(c, v->records[i].volume);
     return files_trouble(rc) ? files_errno(rc) : 0;
 }
 
@@ -58,7 +58,7 @@ static void record(struct js_cluster *c, const struct raft_status *s, struct js_
     }
     v->count -= v->count == RAFT_PEERS_MAX;
     v->records[v->count++] = r;
-    pass_member_volume_to_callback(c, r.volume);
+    call_knows_volume_callback(c, r.volume);
     int rc = path_of(c, path) ? storage_put_later(c->options.ports[c->api_loop->index], path,
                                                   slice_make(v->records, v->count * sizeof r))
                               : -ENAMETOOLONG;

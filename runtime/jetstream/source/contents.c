@@ -1,8 +1,9 @@
-/* Compares a mirror's messages with those that its origin still has, for the gets that name the origin.
+/* Decides whether a mirror may serve direct gets for its origin, by comparing their contents.
  *
- * The mirror keeps what its origin removes. About once a second, the origin reports its first sequence and
- * its counts, at a point where it has sent every message. The mirror hides its messages below that sequence.
- * If the other messages differ in number, it cannot tell which ones, and leaves the gets to the origin. */
+ * A mirror keeps messages that its origin removes. About once a second, when it has sent every message, the
+ * origin reports its first sequence and its counts. The mirror hides its messages below that sequence. If the
+ * remaining counts differ, the mirror cannot tell which messages differ, and leaves the gets to the origin.
+ */
 #include "jetstream/source/source_private.h"
 
 #include "base/duration.h"
@@ -10,8 +11,9 @@
 
 #include <midge/headers.h>
 
-/* After a mismatch, this many of the origin's reports must match before the mirror serves gets. Both streams
- * expire messages by their own timers, and each change of the mirror's subscription can lose a get. */
+/* After a mismatch, this many of the origin's reports must match before the mirror serves gets again. This
+ * avoids frequent switching, which can lose a get each time. Brief mismatches are common, because the two
+ * streams expire messages at slightly different times. */
 #define AGREEMENTS 3
 #define REPORT_AGE (3 * NS_PER_SECOND) /* An older report is ignored while the origin is reachable. */
 #define GAPS_MAX   4096                /* The most ranges of removed sequences that one comparison visits. */
@@ -36,7 +38,7 @@ static bool add_gap(void *ctx, uint64_t first, uint64_t last)
 
 /* Returns how many messages the mirror has from sequence `first` on. If it cannot find all its gaps below
  * that sequence, the result is too low. */
-static uint64_t count_from(struct store *store, const struct store_state *st, uint64_t first)
+static uint64_t count_messages_from(struct store *store, const struct store_state *st, uint64_t first)
 {
     struct gaps g = {.below = first};
     if (first <= st->first || first > st->last)
@@ -55,10 +57,11 @@ static void compare(struct upstream *in, const struct report *origin)
     struct store_state st;
     store_state(store, &st);
     uint64_t first = st.msgs > 0 && origin->first > st.first ? origin->first : 0;
-    uint64_t msgs = count_from(store, &st, first);
-    /* Subject counts are comparable only if the mirror hides no messages that the origin has removed. */
+    uint64_t msgs = count_messages_from(store, &st, first);
+    /* Compare the subject counts only if the mirror has no messages below the origin's first sequence. */
     bool more_subjects = first == 0 && st.num_subjects > origin->subjects;
-    /* A mirror that only keeps more old values of each key may still serve gets for an absent origin. */
+    /* A mirror with a higher max_msgs_per_subject than its origin has extra old values of keys. These are
+     * harmless, so it may still serve gets while the origin is down. */
     bool keeps_earlier_values = origin->per_subject > 0 && st.num_subjects == origin->subjects &&
                                 (s->config->max_msgs_per_subject <= 0 ||
                                  (uint64_t)s->config->max_msgs_per_subject > origin->per_subject);
@@ -94,7 +97,7 @@ bool contents_compare_on_heartbeat(struct upstream *in, slice hdr, int64_t now)
     return true;
 }
 
-bool contents_match_origin(const struct upstream *in)
+bool contents_does_mirror_match_origin(const struct upstream *in)
 {
     const struct contents *c = &in->contents;
     return !c->has_report || (c->doubts == 0 && in->last_received - c->reported_at < REPORT_AGE);

@@ -12,13 +12,14 @@
 #define FORMER_BYTES_MAX 8192 /* the bytes of one source's records, which are enough for 300 origins */
 #define KEY_MAX          (HASH_LEN + sizeof " = " + RUNS_TEXT_MAX)
 
-/* An origin that is rolled back keeps its identity, so a record's key also says for which backups it holds:
+/* A record of the sequences copied from a former origin. An origin that is rolled back keeps its identity, so
+ * it can have several records. Each key says for which of the origin's backups the record is valid:
  *
- *   IDENTITY           The origin's first record holds for all.
+ *   IDENTITY           The origin's first record, valid for every backup.
  *   IDENTITY = RUNS    The first record, valid only up to the end of the last common server run, if any.
- *   IDENTITY RUNS      A later record needs a common run.
+ *   IDENTITY RUNS      A later record, valid only if the backup shares a server run with RUNS.
  *   IDENTITY ! MARK    A record after a rollback within one run needs the marker MARK (stream/runs.h).
- *   IDENTITY ?         This only notes such a rollback. `copied.latest` is the last marker, or 0.
+ *   IDENTITY ?         A rollback within one run was seen. `copied.latest` is the last marker, or 0.
  */
 struct former {
     slice key;
@@ -75,15 +76,16 @@ static slice make_key(char text[KEY_MAX], slice identity, const char *kind, slic
                                        kind, (int)rest.len, (const char *)slice_ptr(rest)));
 }
 
-/* Returns the key under which to record the copied range, or an empty slice if no record may be made. Only
- * the origin's first record, and its first with a rollback marker, have a timestamp that safely excludes
- * reused sequences. A later record's timestamp would cover lost messages that were never copied. */
-static slice choose_former_origin_key(const struct upstream *in, slice identity, const struct former *doubt,
-                                      char text[KEY_MAX])
+/* Returns the key under which to record the copied range, or an empty slice if it must not be recorded. After
+ * a rollback, an origin reuses sequences. So the key of each record but the origin's first must say to which
+ * backups it applies, by a list of server runs or by a rollback marker that no other record has. Otherwise
+ * the source could skip messages that it has never copied. */
+static slice choose_key_for_copied_range(const struct upstream *in, slice identity,
+                                         const struct former *doubt, char text[KEY_MAX])
 {
     struct former f;
     char mark[RUNS_MARK_LEN + 1];
-    slice runs = runs_newest_known(in);
+    slice runs = runs_get_newest_origin_server_runs(in);
     if (doubt != NULL) {
         const slice key = make_key(text, identity, " ! ",
                                    runs_format_rollback_marker((uint32_t)doubt->copied.latest, mark));
@@ -94,7 +96,7 @@ static slice choose_former_origin_key(const struct upstream *in, slice identity,
     return runs_list_has_several_entries(runs) ? make_key(text, identity, " = ", runs) : identity;
 }
 
-/* Returns a new random marker for the origin (stream/runs.h), or 0 for an origin that stores none. */
+/* Returns a new random rollback marker (stream/runs.h), or 0 if the origin does not support markers. */
 static uint32_t new_rollback_marker(const struct upstream *in)
 {
     uint32_t mark = 0;
@@ -104,7 +106,7 @@ static uint32_t new_rollback_marker(const struct upstream *in)
     return mark != 0 ? mark : 1;
 }
 
-void former_record(struct upstream *in, slice identity)
+void former_origin_record_copied_range(struct upstream *in, slice identity)
 {
     const struct sourcing *s = in->all;
     slice name = codec_out_slice(&in->name);
@@ -116,8 +118,8 @@ void former_record(struct upstream *in, slice identity)
     char text[KEY_MAX], doubt_text[KEY_MAX];
     const slice doubt = make_key(doubt_text, identity, " ?", SLICE_EMPTY);
     const bool had_doubt = find_former(in, doubt, &f);
-    const slice key = choose_former_origin_key(in, identity, had_doubt ? &f : NULL, text);
-    /* The list of server runs cannot reveal a rollback within one server run, so that needs a marker. */
+    const slice key = choose_key_for_copied_range(in, identity, had_doubt ? &f : NULL, text);
+    /* An origin that was rolled back without a restart lists the same server runs, so it gets a marker. */
     const bool doubts =
         slice_eq(identity, codec_out_slice(&in->offered)) && (had_doubt || in->check.runs == RUNS_UNKNOWN);
     in->mark = doubts ? new_rollback_marker(in) : 0;
@@ -137,16 +139,17 @@ void former_record(struct upstream *in, slice identity)
                    (const char *)in->config->name.ptr);
 }
 
-bool former_erase(const struct sourcing *s, slice name)
+bool former_origin_erase_records(const struct sourcing *s, slice name)
 {
     return facts_get(stream_facts(s->options.stream), FACT_FORMER, name) == NULL ||
            stream_record(s->options.stream, FACT_FORMER, name, SLICE_EMPTY);
 }
 
-/* Returns the copied range that a record updates, or NULL if the record does not apply to a backup with these
- * `runs` and `marks`. `rest` is its key after the identity. Lowers *last to the last common sequence. */
-static struct copied_range *select_range_for_backup_record(struct upstream *in, slice rest, slice runs,
-                                                           slice marks, uint64_t *last)
+/* Returns the range in `in->check` to fill from a record of a former origin, or NULL if the record does not
+ * apply to the backup from which the origin was restored. `rest` is the record's key without IDENTITY (see
+ * struct former). Lowers *last to the last sequence that both origins share. */
+static struct copied_range *find_range_for_former_origin(struct upstream *in, slice rest, slice runs,
+                                                         slice marks, uint64_t *last)
 {
     uint64_t common = UINT64_MAX;
     slice tail = rest;
@@ -154,21 +157,22 @@ static struct copied_range *select_range_for_backup_record(struct upstream *in, 
     if (slice_eq_str(kind, "!"))
         return runs_has_rollback_marker(marks, tail) ? &in->check.restored_runs : NULL;
     const bool is_first = rest.len == 0 || slice_eq_str(kind, "=");
-    if (!runs_find_common(is_first ? tail : rest, runs, &common) && !is_first)
+    if (!runs_find_last_common_seq(is_first ? tail : rest, runs, &common) && !is_first)
         return NULL;
     if (common < *last && !(is_first && *last == ANCESTOR_OF_MIRROR))
         *last = common;
     return is_first ? &in->check.restored : &in->check.restored_runs;
 }
 
-void former_note_backup(struct upstream *in, slice identity, uint64_t last, slice runs, slice marks)
+void former_origin_load_copied_ranges(struct upstream *in, slice identity, uint64_t last, slice runs,
+                                      slice marks)
 {
     struct former f;
     for (struct byte_reader r = records_of(in->all, codec_out_slice(&in->name)); take_former(&r, &f);) {
         uint64_t common = last;
         if (!slice_eq(source_take_word(&f.key), identity))
             continue;
-        struct copied_range *best = select_range_for_backup_record(in, f.key, runs, marks, &common);
+        struct copied_range *best = find_range_for_former_origin(in, f.key, runs, marks, &common);
         f.copied.seq = common < f.copied.seq ? common : f.copied.seq;
         if (best != NULL && f.copied.seq > best->seq)
             *best = f.copied;
@@ -180,7 +184,7 @@ static bool is_in(const struct copied_range *c, const struct codec_ack_reply *r)
     return r->stream_seq > c->start && r->stream_seq <= c->seq && r->timestamp <= c->latest;
 }
 
-bool former_has_copied(const struct upstream *in, const struct codec_ack_reply *r)
+bool former_origin_was_msg_copied(const struct upstream *in, const struct codec_ack_reply *r)
 {
     return is_in(&in->check.restored, r) || is_in(&in->check.restored_runs, r);
 }

@@ -43,7 +43,7 @@ struct predecessor {
     bool erased;          /* The stream's history no longer has the predecessor's facts. */
     uint64_t start, seq;  /* The predecessor has copied the origin's messages after `start`, through `seq`. */
     bool began_at_start;  /* `start` comes from the predecessor's opt_start_seq. */
-    uint64_t spent_start; /* The predecessor's opt_start_seq if that no longer applied, or 0. */
+    uint64_t spent_start; /* An opt_start_seq that a replaced origin has voided for successors too, or 0. */
     int64_t latest;       /* no message up to `seq` is newer */
 };
 
@@ -109,7 +109,8 @@ void handovers_free(struct sourcing *s)
     free(s->handovers.items);
 }
 
-/* Finds or creates the origin's handover. If that had finished, its list of replaced sources is emptied. */
+/* Finds or creates the struct that passes an origin's positions from the sources that an update removes (the
+ * predecessors) to those that it adds. A finished one is reused, and its predecessors are freed. */
 static struct handover *open_handover(struct sourcing *s, slice origin)
 {
     struct handover *h = names_get(&s->handovers, origin);
@@ -128,8 +129,8 @@ static struct handover *open_handover(struct sourcing *s, slice origin)
     return h;
 }
 
-/* Takes ownership of the predecessor and adds it to its origin's handover. If the handover is full, frees the
- * predecessor and returns false. */
+/* Takes ownership of `p`, a source that an update has removed, and adds it to the list for its origin. If
+ * that list is full, frees `p` and returns false. */
 static bool add_predecessor(struct sourcing *s, struct predecessor *p)
 {
     struct handover *h = open_handover(s, origin_of(&p->name));
@@ -220,14 +221,14 @@ void handovers_recover(struct sourcing *s)
             (a.stream.len == 0 || slice_eq(a.stream, stream_config(s->options.stream)->name)))
             codec_out_put(&p->deletes[0], a.delete_subject);
         load_predecessor_position(s, p);
-        (void)add_predecessor(s, p); /* If the handover is full, a later start finds it again. */
+        (void)add_predecessor(s, p); /* Beyond PREDECESSORS_MAX, a later recovery adds it. */
     }
 }
 
 bool source_erase_facts(const struct sourcing *s, slice name)
 {
     bool has_runs = name.len > 0 && facts_get(stream_facts(s->options.stream), FACT_RUNS, name) != NULL;
-    return former_erase(s, name) &&
+    return former_origin_erase_records(s, name) &&
            (!has_runs || stream_record(s->options.stream, FACT_RUNS, name, SLICE_EMPTY)) &&
            stream_record(s->options.stream, FACT_POSITION, name, SLICE_EMPTY) &&
            stream_record(s->options.stream, FACT_ATTACHMENT, name, SLICE_EMPTY);
@@ -287,7 +288,7 @@ static bool record_finished(const struct sourcing *s, const struct handover *h)
     struct byte_buf value = {0};
     unsigned count = 0;
     if (!h->has_successor)
-        return former_erase(s, origin);
+        return former_origin_erase_records(s, origin);
     for (const struct predecessor *p = h->first; p != NULL && count < FINISHED_MAX; p = p->next) {
         f = finished_of(p);
         if (belongs_in_finished_list(s, p) && value.len + f.name.len <= FINISHED_BYTES) {
@@ -320,8 +321,8 @@ static bool erase_facts(const struct sourcing *s, struct handover *h)
     return true;
 }
 
-/* Cancels the deletion of the consumer that `in` uses. If the stream does not own that consumer, it cancels
- * all deletions of the handover. */
+/* Keeps the consumer of a removed source (a predecessor) from being deleted if `in` uses it. If a user
+ * created the consumer of `in`, or another site's stream reads it, no predecessor's consumer is deleted. */
 static void keep_consumer(struct handover *h, const struct upstream *in)
 {
     SCOPED_OUT own = MUST_OUT;
@@ -437,9 +438,10 @@ void handover_inherit(struct upstream *in)
     }
 }
 
-/* Returns the last sequence that the source replacing `p` may skip. An origin that takes acks keeps only
- * undelivered messages, at any sequence. An opt_start_seq that `p` never reached is not inherited. */
-static uint64_t last_seq_successor_may_skip(const struct predecessor *p)
+/* Returns the last sequence that the source replacing `p` may skip. That is 0 if `p` had a durable consumer,
+ * because the origin has then removed what `p` copied, and all that remains is needed. It is also 0 if `p`
+ * has copied nothing, so that its position only reflects its opt_start_seq. */
+static uint64_t get_last_skippable_seq(const struct predecessor *p)
 {
     return p->durable || (p->began_at_start && p->seq == p->start) ? 0 : p->seq;
 }
@@ -449,8 +451,8 @@ uint64_t handover_start(const struct upstream *in, slice *identity)
     const struct handover *h = handover_of(in);
     uint64_t start = 0;
     for (const struct predecessor *p = h != NULL ? h->first : NULL; p != NULL; p = p->next) {
-        if (p->has_position && (start == 0 || last_seq_successor_may_skip(p) < start)) {
-            start = last_seq_successor_may_skip(p) + 1;
+        if (p->has_position && (start == 0 || get_last_skippable_seq(p) < start)) {
+            start = get_last_skippable_seq(p) + 1;
             *identity = codec_out_slice(&p->identity);
         }
     }

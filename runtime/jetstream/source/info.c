@@ -13,8 +13,8 @@ const char *upstream_problem(const struct upstream *in, int64_t now)
     int64_t since = in->last_received != STORE_TIME_NONE ? in->last_received : in->began;
     if (in->error.error != JS_OK || in->all->config->sealed)
         return NULL;
-    return now - since >= upstream_silence_limit(in, UNREACHABLE_AFTER) ? "the origin does not reply"
-                                                                        : in->full;
+    return now - since >= upstream_idle_timeout(in, UNREACHABLE_AFTER) ? "the origin does not reply"
+                                                                       : in->full;
 }
 
 void sourcing_find_problems(const struct sourcing *s, int64_t now, struct finding about,

@@ -112,8 +112,8 @@ static bool shares_origin(const struct stream_config *config, const struct strea
     return false;
 }
 
-void sourcing_list_consumers(const struct stream_config *config, slice account, slice domain, slice origin,
-                             struct byte_buf *names)
+void sourcing_list_consumers_on_origin(const struct stream_config *config, slice account, slice domain,
+                                       slice origin, struct byte_buf *names)
 {
     for (size_t i = 0; !config->sealed && i < config->sources.count + config->has_mirror; i++) {
         const struct stream_source *c =

@@ -70,8 +70,8 @@ static slice with_time(struct sourcing *s, slice hdr, int64_t time)
     return codec_out_slice(&s->hdr[0]);
 }
 
-/* Returns the headers with their final empty line if a file store would refuse them without it. `hdr` must be
- * the result of without_origin_headers. */
+/* Adds the final empty line to headers that lack it, if a file store would otherwise refuse the message.
+ * `hdr` must be the result of without_origin_headers. */
 static slice terminate_header_block(struct sourcing *s, slice hdr, slice data)
 {
     struct codec_out *out = &s->hdr[1];
@@ -79,7 +79,7 @@ static slice terminate_header_block(struct sourcing *s, slice hdr, slice data)
         return hdr;
     out->len = 0;
     codec_out_put(out, hdr);
-    codec_out_put(out, record_missing_header_terminator(hdr));
+    codec_out_put(out, record_bytes_to_terminate_headers(hdr));
     return codec_out_slice(out);
 }
 
@@ -149,8 +149,7 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
         /* Only a message that the origin had itself copied from a stream needs the check for a cycle. */
         const struct stream_message m = {.subject = l->subject, .hdr = hdr, .data = l->data};
         s->path.len = 0;
-        if (is_copy && has_memory(s) &&
-            !loop_check_and_extend_path_header(s->options.stream, &m, &s->path, now))
+        if (is_copy && has_memory(s) && !loop_add_stream_to_path_header(s->options.stream, &m, &s->path, now))
             return STREAM_DUPLICATE;
         hdr = s->path.len > 0 && has_memory(s) ? codec_out_slice(&s->path) : hdr;
         times = upstream_times_with(in, r->timestamp);
@@ -267,7 +266,7 @@ static bool take_message(struct upstream *in, const struct codec_ack_reply *r, c
         upstream_retry(in, false, now);
         return true;
     }
-    bool copied = handover_has_copied(in, r, l->subject) || former_has_copied(in, r);
+    bool copied = handover_has_copied(in, r, l->subject) || former_origin_was_msg_copied(in, r);
     switch (copied ? STREAM_DUPLICATE : store(in, r, l, &why, now)) {
     case STREAM_LATER:
         return false;
@@ -391,8 +390,8 @@ static void on_stalled_heartbeat(struct upstream *in, slice reply)
     s->options.sink.send(s->options.sink.ctx, &(struct stream_message){.subject = reply});
 }
 
-/* Handles a heartbeat of the origin's consumer. The result is that of sourcing_receive. */
-static bool take_heartbeat(struct upstream *in, slice hdr, int64_t now)
+/* Handles a heartbeat of the origin's consumer. The return value is as for sourcing_receive. */
+static bool handle_origin_heartbeat(struct upstream *in, slice hdr, int64_t now)
 {
     slice value;
     char last[24];
@@ -424,7 +423,7 @@ bool upstream_receive(struct upstream *in, const struct sourcing_msg *l, int64_t
         if (l->reply.len > 0)
             on_flow_request(in, l->reply);
         else if (in->state == UPSTREAM_RUNNING)
-            return take_heartbeat(in, l->hdr, now);
+            return handle_origin_heartbeat(in, l->hdr, now);
         return true;
     }
     if (!codec_ack_reply_read(l->reply, &r) || !slice_eq(r.consumer, codec_out_slice(&in->consumer)))

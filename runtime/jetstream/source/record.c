@@ -78,11 +78,11 @@ static bool record_position(const struct upstream *in)
            stream_record_position(stream, codec_out_slice(&in->name), &p);
 }
 
-/* The bits of a FACT_STANDING, after which the origin's first sequence may follow. A mirror with no bit set
- * needs no record. */
+/* The flags in the first byte of a FACT_STANDING, which records how a mirror compares with its origin. With
+ * HAS_FIRST, the origin's first sequence follows. A mirror that has no flag set stores no such fact. */
 enum { COMPLETE = 1, ORIGIN_ABSENT = 2, HOLDS_REMOVED = 4, HAS_FIRST = 8 };
 
-static uint8_t standing_of(const struct stream *stream)
+static uint8_t load_mirror_flags(const struct stream *stream)
 {
     const struct fact *f = facts_get(stream_facts(stream), FACT_STANDING, SLICE_EMPTY);
     return f != NULL && f->value.len > 0 ? f->value.ptr[0] : 0;
@@ -99,7 +99,7 @@ static bool record_standing(const struct upstream *in)
     return record(in, FACT_STANDING, slice_make(value, len));
 }
 
-static struct contents load_mirror_origin_differences(const struct stream *stream)
+static struct contents load_origin_removals(const struct stream *stream)
 {
     const struct fact *f = facts_get(stream_facts(stream), FACT_STANDING, SLICE_EMPTY);
     struct byte_reader r = byte_reader_of(f != NULL ? f->value : SLICE_EMPTY);
@@ -108,7 +108,8 @@ static struct contents load_mirror_origin_differences(const struct stream *strea
                              .holds_removed = (bits & HOLDS_REMOVED) != 0};
 }
 
-/* Call this after the other records: an outdated list only makes a source resume too early. */
+/* Call this after recording the source's position. A crash in between then leaves the old list of server
+ * runs, which at worst makes the source resume at too low a sequence. */
 static bool record_origin_server_runs(const struct upstream *in)
 {
     return in->check.step != CHECK_DONE || record(in, FACT_RUNS, codec_out_slice(&in->runs));
@@ -122,7 +123,7 @@ void upstream_set_absent(struct upstream *in, bool absent)
 
 bool sourcing_is_cut_off(const struct stream *stream)
 {
-    return stream_config(stream)->has_mirror && (standing_of(stream) & ORIGIN_ABSENT) != 0;
+    return stream_config(stream)->has_mirror && (load_mirror_flags(stream) & ORIGIN_ABSENT) != 0;
 }
 
 /* A source that restarts on a recreated origin keeps its old record until it has a consumer, so that a server
@@ -141,9 +142,9 @@ void upstream_record(struct upstream *in)
         in->unrecorded = !record_position(in) || !record_attachment(in) || !record_origin_server_runs(in);
 }
 
-/* A Go server, which records no positions, may have operated this source, and the copied messages may be
- * gone. Like that server, the source then resumes at the time of the stream's last message. */
-static void take_baseline(struct upstream *in)
+/* A Go server may have copied messages without recording a position, and the stream may have removed them. So
+ * a source without a position resumes at the time of the stream's last message, as it does in Go. */
+static void set_initial_resume_point(struct upstream *in)
 {
     struct stream *stream = in->all->options.stream;
     struct store_state st;
@@ -163,8 +164,8 @@ void upstream_locate(struct upstream *in)
     if (!in->placed) {
         superseded_recover(in, &a);
         in->rival.yields = a.yields;
-        in->contents = load_mirror_origin_differences(stream);
-        in->complete = (standing_of(stream) & COMPLETE) != 0;
+        in->contents = load_origin_removals(stream);
+        in->complete = (load_mirror_flags(stream) & COMPLETE) != 0;
         in->origin_absent = sourcing_is_cut_off(stream);
     }
     if (upstream_is_mirror(in)) {
@@ -184,7 +185,7 @@ void upstream_locate(struct upstream *in)
                                         .by_origin_clock = true};
     if (attached == NULL) {
         if (in->began == STORE_TIME_NONE)
-            take_baseline(in);
+            set_initial_resume_point(in);
         in->unrecorded |= in->start == UINT64_MAX;
         return;
     }

@@ -26,7 +26,7 @@
 #define API_INFO        "$JS.API.CONSUMER.INFO."
 #define API_DELETE      "$JS.API.CONSUMER.DELETE."
 #define METADATA_MAX    3
-#define IDENTITY_MAX    1024 /* bytes; servers send HASH_LEN */
+#define IDENTITY_MAX    1024 /* the most bytes accepted as an origin's identity; servers send HASH_LEN */
 /* The cap on the failure count while the origin has no responders, which keeps the backoff at about a
  * second. */
 #define UNREACHABLE_FAILS 2
@@ -73,9 +73,9 @@ static bool continue_predecessors(struct upstream *in, struct consumer_config *c
     return true;
 }
 
-/* Sets the consumer to start after the upstream's position, or else at the configured start. A source
- * whose position another server has not recorded begins after the time of the stream's last message.
- * That time is exclusive, because a copied message can have exactly the timestamp of its original. */
+/* Makes the consumer start after the last copied sequence, or else at the configured start. If another server
+ * ran the source without recording that sequence, the consumer starts just after the timestamp of this
+ * stream's last message. It skips that timestamp because the message's original can have it too. */
 static void choose_start(struct upstream *in, struct consumer_config *c)
 {
     const struct stream_source *o = in->config;
@@ -128,7 +128,8 @@ static size_t origin_metadata(const struct upstream *in, struct codec_json_pair 
     return n;
 }
 
-/* Returns the value of RESTART_KEY, or an empty slice if a durable consumer is to continue where it is. */
+/* Returns the position at which the origin must restart the durable consumer, as a value for RESTART_KEY.
+ * Returns an empty slice if the consumer is to continue where it is. */
 static slice format_consumer_restart_position(const struct upstream *in, const struct consumer_config *c,
                                               char text[24])
 {
@@ -226,7 +227,8 @@ static void put_request_subject(const struct upstream *in, const char *prefix, s
 
 /* Appends "DOMAIN.ACCOUNT_HASH.STREAM.CONSUMER." for a request on PREFIX.CONSUMER.VERB.STREAM[.CONSUMER]. The
  * domain and the account are this server's, and "_" stands for no domain. */
-static void put_scope(const struct sourcing *s, slice request, slice consumer, struct codec_out *reply)
+static void put_consumer_in_reply_subject(const struct sourcing *s, slice request, slice consumer,
+                                          struct codec_out *reply)
 {
     char hash[HASH_LEN];
     const slice domain = s->domain.len > 0 ? text_of(&s->domain) : SLICE_LIT("_");
@@ -250,7 +252,7 @@ static void put_reply_subject(const struct sourcing *s, slice request, slice con
 {
     codec_out_put(reply, SLICE_LIT("$JSC.R."));
     if (s->options.scoped_replies)
-        put_scope(s, request, consumer, reply);
+        put_consumer_in_reply_subject(s, request, consumer, reply);
     source_random(s, reply);
 }
 
@@ -732,10 +734,10 @@ static void take_probe(struct upstream *in, const struct answer *a, int64_t now)
         request_next(in, now);
 }
 
-/* A durable consumer keeps the start that it was created with. Unless its server obeys RESTART_KEY, that
- * start can be wrong. Returns true if it makes the consumer pass over messages that the upstream needs, or
- * deliver messages that a resumed mirror would acknowledge unstored. */
-static bool starts_wrong(const struct upstream *in, const struct answer *a)
+/* Returns true if a durable consumer starts at the wrong place: it would skip messages that the upstream
+ * needs, or deliver messages that a resumed mirror would acknowledge without storing them. This can happen if
+ * the origin's server ignores RESTART_KEY, because the consumer then keeps its original start. */
+static bool has_wrong_start_seq(const struct upstream *in, const struct answer *a)
 {
     const struct stream_source *o = in->config;
     if (!takes_acks(a))
@@ -754,7 +756,7 @@ static bool starts_wrong(const struct upstream *in, const struct answer *a)
 /* Returns false if the upstream must not use the consumer, and has scheduled its next request. */
 static bool accept_consumer(struct upstream *in, const struct answer *a, int64_t now)
 {
-    if (starts_wrong(in, a)) {
+    if (has_wrong_start_seq(in, a)) {
         remove_consumer(in, in->all->config, in->shares_origin);
         fail(in, setup_error(in), "the origin's consumer starts at the wrong sequence", now);
         return false;
@@ -814,7 +816,7 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
         codec_out_put(&in->offered, identity.len <= IDENTITY_MAX ? identity : SLICE_EMPTY);
         const slice runs = a.midge_runs.len <= RUNS_TEXT_MAX ? a.midge_runs : SLICE_EMPTY;
         verify_ancestry(in, a.midge_restored_from, runs, a.midge_marks);
-        runs_adopt_origin_list(in, runs);
+        runs_adopt_origin_server_runs(in, runs);
         in->unawaited = upstream_has_other_identity(in) && !in->check.from_backup;
         if (in->check.step == CHECK_PROBE)
             take_probe(in, &a, now);

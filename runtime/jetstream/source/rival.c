@@ -1,11 +1,10 @@
-/* Keeps two sites from taking turns at one consumer.
+/* Keeps streams at two sites from repeatedly taking one durable consumer away from each other.
  *
- * Streams of the same name, account and domain get the same durable consumer on their origin. The origin
- * refuses a request while that consumer has a subscriber. That may be the dead connection of a site that was
- * rebuilt, so a refusal proves nothing. The upstream therefore reads the consumer's info after each one. That
- * makes a midge origin send its reader a flow control request. If such requests get replies, or later
- * deliveries get acknowledged, a *rival* is alive. The upstream then *yields*: it creates the consumer
- * only if there is none, and never deletes the rival's. The stream's history records that. */
+ * Streams of the same name, account and domain get the same consumer on their origin, which refuses to create
+ * it again while it has a subscriber. That subscriber may be a dead connection, so the upstream requests the
+ * consumer's info after each refusal. A midge origin then sends the subscriber a flow control request. If the
+ * subscriber replies, or acknowledges later deliveries, it is a live *rival*. The upstream then *yields*: it
+ * creates the consumer only if there is none, and never deletes it. The stream's history records this. */
 #include "jetstream/source/source_private.h"
 
 #include "jetstream/config/fields.h"
@@ -60,9 +59,9 @@ void rival_explain(struct upstream *in)
         (int)in->consumer.len, (const char *)in->consumer.ptr);
 }
 
-/* Returns true if a deposed leader of this stream may be reading the consumer. A copy of this server that was
- * started from a disk image has the same identity, so it cannot be told apart. */
-static bool may_be_read_by_own_old_leader(const struct sourcing *s, const struct settings *consumer)
+/* Returns true if a deposed leader of this stream may be reading the consumer, so that a rival is reported
+ * only after a delay. A clone of this server from a disk image looks the same, and gets that delay too. */
+static bool may_old_leader_be_reading(const struct sourcing *s, const struct settings *consumer)
 {
     char own[HASH_LEN];
     slice owner = js_metadata_get(&consumer->metadata, OWNER_KEY);
@@ -79,7 +78,7 @@ void rival_on_info(struct upstream *in, const struct sourcing_msg *m, int64_t no
     upstream_unsubscribe(in, &in->answers);
     if (!js_document_read(&progress_table, &p, m->data, false, &why))
         return;
-    bool exists = p.name.len > 0, overlaps = may_be_read_by_own_old_leader(s, &p.config);
+    bool exists = p.name.len > 0, overlaps = may_old_leader_be_reading(s, &p.config);
     uint64_t delivered = p.delivered.consumer_seq, acked = p.ack_floor.consumer_seq,
              replies = p.midge_replies;
     js_document_free(&progress_table, &p);
@@ -97,7 +96,8 @@ void rival_on_info(struct upstream *in, const struct sourcing_msg *m, int64_t no
         r->delivered = delivered;
     if (replies < r->replies)
         r->replies = replies;
-    /* One flow control reply may be this stream's own, so only a second one proves another reader. */
+    /* One new flow control reply may be this stream's own. Only two prove that a stream at another site (a
+     * rival) reads from the consumer. */
     if (acked <= r->delivered && replies - r->replies < 2)
         return;
     r->yields = in->unrecorded = true;

@@ -1,12 +1,12 @@
 /* Finds the history that a rolled-back origin has in common with what a source has copied, without a clock.
  *
- * The origin names its runs (stream/runs.h), and the source records them at each attachment. The two
+ * The origin lists its server runs (stream/runs.h), and the source records them at each attachment. The two
  * histories are the same up to the end of the last run that both lists have. */
 #include "jetstream/source/source_private.h"
 
 #include "jetstream/stream/runs.h"
 
-#define FORGOTTEN_MAX 8192 /* bytes of about 400 server runs that the origin has forgotten */
+#define FORGOTTEN_MAX 8192 /* the most bytes that server_runs_no_longer_listed returns: about 400 runs */
 
 /* Returns true if the list has the server run with this ID. *end is then the sequence after which the next
  * run began, or UINT64_MAX if there is none. */
@@ -36,7 +36,7 @@ bool runs_list_has_several_entries(slice runs)
     return without_first_server_run(runs).len > 0;
 }
 
-static bool has_last_server_run_of(slice list, slice other)
+static bool has_newest_server_run_of(slice list, slice other)
 {
     uint64_t end;
     while (without_first_server_run(other).len > 0)
@@ -44,8 +44,8 @@ static bool has_last_server_run_of(slice list, slice other)
     return find_server_run(list, source_take_word(&other), &end);
 }
 
-/* Returns the newest known server runs that precede the offered ones, which the origin has forgotten. */
-static slice forgotten_runs(slice known, slice offered)
+/* Returns the server runs in `known` that precede the origin's list `offered`, up to FORGOTTEN_MAX bytes. */
+static slice server_runs_no_longer_listed(slice known, slice offered)
 {
     const slice first = source_take_word(&offered);
     slice rest = known;
@@ -57,7 +57,7 @@ static slice forgotten_runs(slice known, slice offered)
     return before;
 }
 
-bool runs_find_common(slice known, slice offered, uint64_t *common)
+bool runs_find_last_common_seq(slice known, slice offered, uint64_t *common)
 {
     bool found = false;
     for (slice rest = known; rest.len > 0; (void)source_take_word(&rest)) {
@@ -71,16 +71,16 @@ bool runs_find_common(slice known, slice offered, uint64_t *common)
     return found;
 }
 
-static slice known_runs(const struct upstream *in)
+static slice get_recorded_origin_server_runs(const struct upstream *in)
 {
     const struct fact *f =
         facts_get(stream_facts(in->all->options.stream), FACT_RUNS, codec_out_slice(&in->name));
     return f != NULL && !upstream_is_mirror(in) ? f->value : SLICE_EMPTY;
 }
 
-slice runs_newest_known(const struct upstream *in)
+slice runs_get_newest_origin_server_runs(const struct upstream *in)
 {
-    slice runs = known_runs(in);
+    slice runs = get_recorded_origin_server_runs(in);
     while (runs.len > RUNS_TEXT_MAX)
         runs = without_first_server_run(runs);
     return runs;
@@ -88,18 +88,20 @@ slice runs_newest_known(const struct upstream *in)
 
 static void compare(struct upstream *in, slice known, slice offered)
 {
-    if (!runs_find_common(known, offered, &in->check.common))
+    if (!runs_find_last_common_seq(known, offered, &in->check.common))
         in->check.runs = RUNS_FOREIGN;
-    else /* The origin can still be in the known server run, as after a snapshot of its whole machine. */
+    else /* If both lists end in the same run, that proves nothing: a restored VM continues its run. */
         in->check.runs = in->check.common == UINT64_MAX ? RUNS_UNKNOWN : RUNS_SHARED;
 }
 
-/* A backup may hold messages that the origin lost in a rollback, and that the source must still copy. */
-static void compare_backup_server_runs(struct upstream *in, slice known, slice offered)
+/* For an origin that was restored from a backup, lowers the sequence up to which the backup counts as copied
+ * to the end of the last server run in both `known` and `offered`. The backup's later messages may have been
+ * lost in a rollback before the source saw them, so the source must still copy them. */
+static void trust_backup_up_to_common_run(struct upstream *in, slice known, slice offered)
 {
     struct origin_check *k = &in->check;
     uint64_t common;
-    if (k->shared == ANCESTOR_OF_MIRROR || !runs_find_common(known, offered, &common) ||
+    if (k->shared == ANCESTOR_OF_MIRROR || !runs_find_last_common_seq(known, offered, &common) ||
         common >= k->shared || common >= in->seq)
         return;
     k->runs = RUNS_SHARED;
@@ -107,19 +109,19 @@ static void compare_backup_server_runs(struct upstream *in, slice known, slice o
     k->descends = false;
 }
 
-void runs_adopt_origin_list(struct upstream *in, slice offered)
+void runs_adopt_origin_server_runs(struct upstream *in, slice offered)
 {
-    const slice known = known_runs(in);
+    const slice known = get_recorded_origin_server_runs(in);
     in->check.runs = RUNS_UNKNOWN;
     if (known.len > 0 && offered.len > 0 &&
         slice_eq(codec_out_slice(&in->offered), codec_out_slice(&in->identity)))
         compare(in, known, offered);
     else if (in->check.shared > 0)
-        compare_backup_server_runs(in, known, offered);
-    /* The leader replied to the probe, but a durable consumer's replica may lack later server runs. */
-    if (in->check.probed && has_last_server_run_of(codec_out_slice(&in->runs), offered))
+        trust_backup_up_to_common_run(in, known, offered);
+    /* Keep the server runs that the leader sent to the probe: a consumer's replica may lack the latest. */
+    if (in->check.probed && has_newest_server_run_of(codec_out_slice(&in->runs), offered))
         return;
     in->runs.len = 0;
-    codec_out_put(&in->runs, forgotten_runs(known, offered));
+    codec_out_put(&in->runs, server_runs_no_longer_listed(known, offered));
     codec_out_put(&in->runs, offered);
 }

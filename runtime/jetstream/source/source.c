@@ -217,8 +217,8 @@ static bool same_start(const struct stream_source *a, const struct stream_source
            (!a->has_opt_start_time || js_time_cmp(a->opt_start_time, b->opt_start_time) == 0);
 }
 
-/* Marks the upstream of a configured mirror or source as wanted. Of two equal sources only the first counts.
- * Returns false if the upstream cannot be created. */
+/* Finds or creates the upstream of a configured mirror or source, and flags it as wanted. Of two equal
+ * sources only the first counts. Returns false if the upstream cannot be created. */
 static bool keep_or_add_upstream(struct sourcing *s, const struct stream_source *c, bool mirror, int64_t now)
 {
     SCOPED_OUT name = MUST_OUT;
@@ -353,7 +353,7 @@ static int by_origin(const void *a, const void *b)
                      (*(struct upstream *const *)b)->config->name);
 }
 
-/* Sets shares_origin of every upstream. If that renames an upstream's consumer, it requests a new one. */
+/* Marks the upstreams that have the same origin as another, because their consumers' names must differ. */
 static void find_shared_origins(struct sourcing *s, int64_t now)
 {
     size_t n = s->by_name.count;
@@ -528,14 +528,14 @@ static void locate(struct sourcing *s, int64_t now)
     }
 }
 
-int64_t upstream_silence_limit(const struct upstream *in, int64_t least)
+int64_t upstream_idle_timeout(const struct upstream *in, int64_t least)
 {
     if (in->heartbeat <= least / 3)
         return least;
     return 3 * (in->heartbeat < FLOW_HEARTBEAT_MAX ? in->heartbeat : FLOW_HEARTBEAT_MAX);
 }
 
-void sourcing_set_scoped_replies(struct sourcing *s, bool on)
+void sourcing_name_origin_in_replies(struct sourcing *s, bool on)
 {
     s->options.scoped_replies = on;
 }
@@ -552,7 +552,7 @@ void upstream_note_pause(struct upstream *in, int64_t now)
  * message, and a new consumer would only send that message again. */
 static void check_silence(struct upstream *in, int64_t now)
 {
-    const int64_t usual = upstream_silence_limit(in, in->config->has_consumer ? DURABLE_SILENCE : SILENCE);
+    const int64_t usual = upstream_idle_timeout(in, in->config->has_consumer ? DURABLE_SILENCE : SILENCE);
     const int64_t silence = now - in->last_received;
     if (silence < usual) {
         in->at = in->last_received + usual;
@@ -684,8 +684,8 @@ enum mirror_service sourcing_mirror_service(const struct sourcing *s)
     if (mirror == NULL || !keeps_all(s) || mirror->contents.holds_removed)
         return MIRROR_SERVES_NONE;
     if (mirror->near && mirror->error.error == JS_OK)
-        return contents_match_origin(mirror) && !mirror->is_beside_origin ? MIRROR_SERVES_CURRENT
-                                                                          : MIRROR_SERVES_NONE;
+        return contents_does_mirror_match_origin(mirror) && !mirror->is_beside_origin ? MIRROR_SERVES_CURRENT
+                                                                                      : MIRROR_SERVES_NONE;
     bool stands_in = mirror->complete && mirror->origin_absent && mirror->state != UPSTREAM_SEALED;
     return stands_in ? MIRROR_SERVES_STALE : MIRROR_SERVES_NONE;
 }

@@ -44,7 +44,7 @@ struct sourcing_options {
     struct stream *stream; /* must be ready; borrowed for the engine's lifetime */
     slice account;         /* the account's name; copied, like the JetStream `domain`, which may be empty */
     slice domain;
-    slice cluster;       /* the origin's identity if the stream has not recorded it, or empty */
+    slice cluster;       /* the name of this server's cluster, or empty */
     slice mirrored;      /* the origin's identity if the history lacks it, or empty */
     bool at_once;        /* the stream is new: skip the jitter that spreads the requests at startup */
     bool are_added;      /* An update has just given the stream its first sources. */
@@ -52,17 +52,17 @@ struct sourcing_options {
     struct sourcing_sink sink;
 };
 
-/* Replaces `scoped_replies` for the next requests, after a reload. */
-void sourcing_set_scoped_replies(struct sourcing *, bool on);
+/* After a reload, sets whether the reply subjects of later requests name the origin and the consumer. */
+void sourcing_name_origin_in_replies(struct sourcing *, bool on);
 
 /* For a follower, which runs no sourcing: makes the stream track the positions of its configured sources
  * (stream_track_sources). Returns false on allocation failure. */
 bool sourcing_track(struct stream *);
 
 /* [any thread] Appends the names of the durable consumers that a stream with this configuration needs on the
- * stream `origin` of its own account and domain, each after its length. */
-void sourcing_list_consumers(const struct stream_config *, slice account, slice domain, slice origin,
-                             struct byte_buf *names);
+ * stream `origin` of its own account and domain. Each name is preceded by its length. */
+void sourcing_list_consumers_on_origin(const struct stream_config *, slice account, slice domain,
+                                       slice origin, struct byte_buf *names);
 
 /* Creates the engine for the stream's current configuration. Returns NULL on allocation failure. */
 struct sourcing *sourcing_new(const struct sourcing_options *, int64_t now);
@@ -100,8 +100,7 @@ bool sourcing_settled(const struct sourcing *);
  * messages, and can identify every message that the origin has since removed. */
 enum mirror_service {
     MIRROR_SERVES_NONE,
-    MIRROR_SERVES_CURRENT, /* The mirror is attached to a verified origin at another site, and has nearly
-                              caught up. */
+    MIRROR_SERVES_CURRENT, /* The mirror has nearly caught up with a verified origin in another cluster. */
     MIRROR_SERVES_STALE,   /* The mirror had caught up, and the origin does not reply now. */
 };
 enum mirror_service sourcing_mirror_service(const struct sourcing *);

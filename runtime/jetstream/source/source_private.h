@@ -65,13 +65,13 @@ struct origin_check {
     uint64_t shared; /* the last sequence of the backup from which the origin was restored, or 0 */
     bool adjoins;    /* the origin's first newer message is the one after the position */
     bool probe_timed_out;
-    /* Whether the origin's list of server runs shares an entry with the recorded list (runs.c). With
-     * RUNS_SHARED, the origin still has the same messages through sequence `common`. */
+    /* Whether the server runs that the origin lists now overlap those that it listed before (runs.c). With
+     * RUNS_SHARED, the origin's messages are unchanged through sequence `common`. */
     enum { RUNS_UNKNOWN, RUNS_SHARED, RUNS_FOREIGN } runs;
     uint64_t common;
     /* The copied messages of a former origin that a restore has brought back. */
     struct copied_range restored;
-    struct copied_range restored_runs; /* The copied messages from after a rollback of that origin. */
+    struct copied_range restored_runs; /* Like `restored`, for messages copied after its rollback. */
 };
 
 /* A search backward from the stream's end. It finds the last copied message of each upstream whose position
@@ -88,8 +88,8 @@ struct copy_search {
 /* The state of the stream at the time when a source was configured. It decides where that source begins,
  * however late it attaches. */
 struct baseline {
-    /* If another server has operated the source without recording its position, this is the timestamp of the
-     * stream's last message. Otherwise it is 0. */
+    /* If a Go server may have copied from this source without recording its position, this is the timestamp
+     * of the stream's last message, at which the source resumes. Otherwise it is 0. */
     int64_t newest;
     bool trimmed; /* The stream had stored messages, and no longer had sequence 1. */
 };
@@ -99,15 +99,15 @@ struct rival {
     bool is_watched, yields;
     int64_t counts_from; /* Acks before this time do not prove that a rival exists. */
     uint64_t delivered;  /* The lowest delivered consumer sequence seen since `counts_from`, or UINT64_MAX. */
-    uint64_t replies;    /* The lowest count of flow control replies seen since `counts_from`. */
+    uint64_t replies;    /* The consumer's lowest count of flow control replies since `counts_from`. */
 };
 
 /* How a mirror's messages compare with those that its origin still has (contents.c). */
 struct contents {
-    uint64_t first;     /* The origin has removed all messages below this sequence; or 0. */
-    bool holds_removed; /* The origin has also removed later messages that the mirror holds. */
-    unsigned doubts; /* The number of further reports that must match before the mirror serves gets again. */
-    bool has_report; /* The origin has sent a report. */
+    uint64_t first;      /* The origin has removed all messages below this sequence. 0 if unknown. */
+    bool holds_removed;  /* The mirror holds messages after `first` that the origin has removed. */
+    unsigned doubts;     /* The mirror serves direct gets after this many more reports match its counts. */
+    bool has_report;     /* The origin has reported its state in a heartbeat. */
     int64_t reported_at; /* The time of the origin's last report. */
 };
 
@@ -168,8 +168,8 @@ struct upstream {
     int64_t began;             /* when the upstream was created */
     struct codec_out identity; /* The identity of the origin that was last accepted; may be empty. */
     struct codec_out offered;  /* The identity of the origin that replies now; may be empty. */
-    struct codec_out runs;     /* The origin's server runs known here (stream/runs.h); may be empty. */
-    uint32_t mark; /* The marker that a rolled-back origin is to store at the next attachment, or 0. */
+    struct codec_out runs;     /* The list of the origin's server runs (stream/runs.h); may be empty. */
+    uint32_t mark; /* The rollback marker (stream/runs.h) to send in the next consumer request, or 0. */
     struct last_copied last;
     struct origin_check check;
     bool unrecorded; /* The stream's history may lack a change of the upstream's state. */
@@ -177,8 +177,8 @@ struct upstream {
     bool unawaited;  /* before `attached_at`, the origin may have dropped messages for lack of its consumer */
     /* The source's opt_start_seq referred to an origin that has been replaced, and no longer applies. */
     bool start_is_spent;
-    bool began_at_start; /* `start` is the sequence before the source's opt_start_seq. */
-    bool is_added;       /* An update has added the source, so no other server has operated it. */
+    bool began_at_start; /* The source began at its opt_start_seq, so `start` is one below that. */
+    bool is_added;       /* An update added the source, so no stored message was copied by it earlier. */
     bool ignores_probes; /* The origin's last reply came to a request that followed a timed-out probe. */
     const char *full;    /* the limit of this stream that refused the last message, or NULL */
     struct js_failure error;
@@ -250,7 +250,7 @@ void upstream_on_timeout(struct upstream *, int64_t now);
  * consumer. `config` contains the source. */
 void upstream_remove_consumer(const struct upstream *, const struct stream_config *config);
 /* Appends the subject of the request that deletes the upstream's consumer. Returns false if the user created
- * the consumer, or another site's stream is reading from it (rival.c). */
+ * the consumer, or if a stream of the same name in another deployment is reading from it (rival.c). */
 bool upstream_delete_subject(const struct upstream *, const struct stream_config *config, bool shares_origin,
                              struct codec_out *);
 /* Sends a delete request on the subject, and does not await its reply. */
@@ -287,7 +287,8 @@ static inline slice superseded_subject(const struct upstream *in)
 {
     return codec_out_slice(&in->superseded);
 }
-/* Schedules the deletion of the consumer that the upstream used while `shares_origin` had this value. */
+/* Schedules the deletion of the upstream's old consumer. Its name depends on upstream.shares_origin, so pass
+ * the value that this field had when the consumer was created. */
 void superseded_set(struct upstream *, bool shares_origin);
 /* Notes the recorded consumer if the upstream now uses another name. */
 void superseded_recover(struct upstream *, const struct attachment *);
@@ -304,26 +305,27 @@ void rival_explain(struct upstream *);
 
 /* ---- contents.c ---- */
 
-/* Compares a mirror with the origin's state in a heartbeat, if the heartbeat has that. Returns false if the
- * caller must pass the heartbeat again, because earlier messages are not applied yet. */
+/* If the heartbeat reports the origin's state, compares the mirror with that state. Returns false if earlier
+ * messages are not applied yet. The caller must then pass the heartbeat again later. */
 bool contents_compare_on_heartbeat(struct upstream *, slice hdr, int64_t now);
-/* Returns true unless the origin's reports differ from the mirror, or have ceased. */
-bool contents_match_origin(const struct upstream *);
+/* Returns false if the origin's reported state differs from the mirror's, or its reports have stopped. */
+bool contents_does_mirror_match_origin(const struct upstream *);
 
 /* ---- runs.c ---- */
 
-/* Adopts the list of server runs that the origin reports now. Compares it with the previous list, and sets
- * `runs` and `common` of the upstream's check. */
-void runs_adopt_origin_list(struct upstream *, slice offered);
+/* Adopts the list of server runs that the origin reports now. Compares it with the previous list, and records
+ * in the upstream's `check` whether they share a run, and through which sequence the histories agree. */
+void runs_adopt_origin_server_runs(struct upstream *, slice offered);
 /* Returns whether the lists share a server run. The histories then agree through sequence *common. */
-bool runs_find_common(slice known, slice offered, uint64_t *common);
-/* Returns the newest server runs that the source has recorded, as many as an origin reports. */
-slice runs_newest_known(const struct upstream *);
+bool runs_find_last_common_seq(slice known, slice offered, uint64_t *common);
+/* Returns as many of the origin's newest recorded server runs as fit into RUNS_TEXT_MAX bytes. */
+slice runs_get_newest_origin_server_runs(const struct upstream *);
 bool runs_list_has_several_entries(slice runs);
 
 /* ---- handover.c ---- */
 
-/* Finds the replaced sources whose handover an earlier leader or process has left unfinished. */
+/* Finds the sources that an update has replaced, and whose successors have not taken over their origin yet
+ * because an earlier leader or process has stopped (handover.c). */
 void handovers_recover(struct sourcing *);
 /* Records an upstream of `config` that an update removes. After false, the caller removes its consumer. */
 bool handover_retire(const struct upstream *, const struct stream_config *config);
@@ -337,8 +339,8 @@ void handovers_settle(struct sourcing *, bool leaving, int64_t now);
  * handovers_on_reply handles them. */
 #define DELETE_TAGS UINT32_C(0xffff0000)
 void handovers_on_reply(struct sourcing *, const struct sourcing_msg *);
-/* Makes the upstream start where a replaced source that never attached would have started. If that source's
- * opt_start_seq had ceased to apply, it does not apply to this upstream either. */
+/* Passes on the start position of a source that a stream update has replaced by this upstream, if that source
+ * never got a consumer. If its opt_start_seq was void, the upstream ignores the same value. */
 void handover_inherit(struct upstream *);
 /* Reads the old positions again, because the stream has lost messages. */
 void handovers_locate(struct sourcing *);
@@ -402,7 +404,8 @@ bool upstream_takes_any_origin(const struct upstream *);
  * messages. `ancestors` has the words IDENTITY LAST_SEQUENCE for each backup that the origin was restored
  * from. */
 void verify_ancestry(struct upstream *, slice ancestors, slice runs, slice marks);
-/* The LAST_SEQUENCE of a restored mirror, which copies the messages that its backup lacks again. */
+/* A restored mirror reports this as its backup's last sequence, so that its own mirrors and sources trust all
+ * that they have copied. That is safe, because it refetches the later messages unchanged. */
 #define ANCESTOR_OF_MIRROR ((uint64_t)INT64_MAX)
 bool upstream_has_other_identity(const struct upstream *);
 bool upstream_has_stopped(const struct upstream *);
@@ -414,16 +417,18 @@ void upstream_diverged(struct upstream *, const char *why, int64_t now);
 
 /* ---- former.c ---- */
 
-/* Records how far a source has copied the origin `identity`, before the source changes origins or rewinds.
- * Sets the upstream's `mark` if the origin is to store a marker of its rollback. */
-void former_record(struct upstream *, slice identity);
+/* Records how far a source has copied the origin `identity`, before the source changes origins or rewinds. If
+ * the origin's server runs cannot show the rollback, sets `mark` to a random ID for it to store. */
+void former_origin_record_copied_range(struct upstream *, slice identity);
 /* Erases the source's records of former origins. The result is that of stream_record. */
-bool former_erase(const struct sourcing *, slice name);
-/* Notes that the origin was restored from a backup of `identity` that ended at `last`. The origin reports
- * these server runs and markers (stream/runs.h). */
-void former_note_backup(struct upstream *, slice identity, uint64_t last, slice runs, slice marks);
+bool former_origin_erase_records(const struct sourcing *, slice name);
+/* The origin was restored from a backup, up to sequence `last`, of the stream that `identity` identifies.
+ * This loads the sequence ranges that the source has already copied from that stream, for
+ * former_origin_was_msg_copied. `runs` and `marks` are the origin's server runs and rollback markers. */
+void former_origin_load_copied_ranges(struct upstream *, slice identity, uint64_t last, slice runs,
+                                      slice marks);
 /* Returns true if the source has copied this message from a former origin. */
-bool former_has_copied(const struct upstream *, const struct codec_ack_reply *);
+bool former_origin_was_msg_copied(const struct upstream *, const struct codec_ack_reply *);
 
 /* ---- info.c ---- */
 
@@ -440,8 +445,8 @@ void upstream_retry(struct upstream *, bool failed, int64_t now);
 void upstream_pause(struct upstream *, int64_t now);
 /* Like upstream_retry without the usual delay, after the origin has asked for a new consumer. */
 void upstream_renew(struct upstream *, int64_t now);
-/* Returns the time in which three of the consumer's heartbeats are missed, or `least` if that is longer. */
-int64_t upstream_silence_limit(const struct upstream *, int64_t least);
+/* Returns three heartbeat intervals of the consumer, or `least` if that is longer. */
+int64_t upstream_idle_timeout(const struct upstream *, int64_t least);
 /* Records the time since `last_received`, which a delivery, heartbeat or timeout ends. Later pauses may be
  * twice as long, up to two minutes. That allowance shrinks by a second for every four of shorter pauses. */
 void upstream_note_pause(struct upstream *, int64_t now);

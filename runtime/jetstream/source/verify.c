@@ -297,7 +297,7 @@ void verify_ancestry(struct upstream *in, slice ancestors, slice runs, slice mar
         if (slice_eq(identity, known_identity(in)) && source_parse_number(last) > 0)
             in->check.shared = (uint64_t)source_parse_number(last);
         if (source_parse_number(last) > 0)
-            former_note_backup(in, identity, (uint64_t)source_parse_number(last), runs, marks);
+            former_origin_load_copied_ranges(in, identity, (uint64_t)source_parse_number(last), runs, marks);
     }
 }
 
@@ -321,7 +321,7 @@ static void stop_mirror(struct upstream *in, const char *why, int64_t now)
     in->identity.len = known_identity(in).len;
     codec_out_put(&in->identity, STOPPED);
     in->unrecorded = true;
-    if (news) /* The next probe reports the stop, so the origin need not keep messages. */
+    if (news) /* Probe again soon: STOPPED_KEY tells the origin to stop keeping messages for this mirror. */
         in->fails = 0;
     upstream_retry(in, true, now);
 }
@@ -339,7 +339,7 @@ void upstream_diverged(struct upstream *in, const char *why, int64_t now)
                upstream_is_mirror(in) ? "mirror" : "source", (int)in->config->name.len,
                (const char *)in->config->name.ptr, (int)s->account.len, (const char *)s->account.ptr,
                (int)s->config->name.len, (const char *)s->config->name.ptr, why, in->seq);
-    former_record(in, known_identity(in));
+    former_origin_record_copied_range(in, known_identity(in));
     /* A restored origin has the old sequences, which opt_start_seq is meant to leave out. */
     in->start_is_spent |= can_spend_start(in) && upstream_has_other_identity(in) && !in->check.from_backup;
     in->seq = in->last.seq = in->delivery = 0;
@@ -353,7 +353,7 @@ void upstream_diverged(struct upstream *in, const char *why, int64_t now)
 void upstream_accept_origin(struct upstream *in)
 {
     if (!slice_eq(codec_out_slice(&in->offered), known_identity(in))) {
-        former_record(in, known_identity(in));
+        former_origin_record_copied_range(in, known_identity(in));
         /* The heartbeats stopped because the earlier origin ended, and not because the link is slow. */
         in->allowed_pause = 0;
     }
@@ -382,11 +382,11 @@ static enum store_rc find_newer_copy(const struct upstream *in, uint64_t seq)
     return rc == STORE_OK && m.ts <= in->last.latest ? STORE_NOT_FOUND : rc;
 }
 
-/* Returns the last sequence that a rolled-back origin has in common with what was copied, or 0. The origin's
- * messages up to `start` are no newer than the last copied one, but that proves a common history only if its
- * clock has not gone back. It can: a machine without a battery clock starts with the time of its image, and
- * NTP corrects that before the link is up. So the time decides only for an origin that lists no runs. */
-static uint64_t last_common(const struct upstream *in, uint64_t start, int64_t earliest)
+/* Returns the last sequence that a rolled-back origin shares with the copied messages, or 0. The origin's
+ * messages up to `start` are no newer than the last copied one. That proves nothing if the origin's clock has
+ * gone back, as after a boot from an image without a battery clock. So the function relies on timestamps only
+ * if comparing the origin's old and new lists of server runs has given no result. */
+static uint64_t last_common_seq(const struct upstream *in, uint64_t start, int64_t earliest)
 {
     if (in->check.shared > 0)
         return start < in->check.shared ? start : in->check.shared;
@@ -405,7 +405,7 @@ static void resume_after(struct upstream *in, uint64_t seq)
                (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
                (const char *)s->config->name.ptr, (int)in->config->name.len,
                (const char *)in->config->name.ptr, seq, in->seq);
-    former_record(in, known_identity(in));
+    former_origin_record_copied_range(in, known_identity(in));
     upstream_accept_origin(in);
     upstream_advance(in, seq, in->last.latest, false);
     in->recreated = true;
@@ -420,13 +420,13 @@ bool verify_probe(struct upstream *in, uint64_t start, int64_t earliest, int64_t
         return true;
     if (in->check.runs == RUNS_SHARED && in->check.common < start)
         start = in->check.common;
-    uint64_t common = upstream_is_mirror(in) ? 0 : last_common(in, start, earliest);
+    uint64_t common = upstream_is_mirror(in) ? 0 : last_common_seq(in, start, earliest);
     if (start < in->seq && common > 0 && common + 1 >= upstream_start_seq(in)) {
         resume_after(in, common);
         return true;
     }
     if (start < in->seq) {
-        in->start_is_spent |= start == 0 && can_spend_start(in); /* All the origin's messages are new. */
+        in->start_is_spent |= start == 0 && can_spend_start(in); /* opt_start_seq meant the old origin. */
         upstream_diverged(in, "ends before the last copied message, or has newer messages in its place", now);
         return false;
     }

@@ -76,9 +76,9 @@ static uint64_t count_in_flight(const struct inflight *f, slice subject)
     return s == NULL ? 0 : s->msgs;
 }
 
-/* A message that finds no room may wait, because the messages in flight may replace stored ones. A message of
- * a fast batch cannot wait, because the batch has already counted it. */
-static bool should_wait_for_in_flight_to_free_room(const struct incoming *d)
+/* Returns true if a message that exceeds a limit should wait, because messages in flight may free room
+ * through max_msgs_per_subject. A message of a fast batch cannot wait: the batch has already counted it. */
+static bool should_wait_for_room(const struct incoming *d)
 {
     char text[FAST_REPLY_MAX];
     struct fast_position place;
@@ -108,9 +108,9 @@ static enum verdict admit_limits(struct incoming *d)
                      message_size(c->storage, d->subject, d->hdr, d->data);
     if (c->max_bytes > 0 && bytes > (uint64_t)c->max_bytes && !replacement_adds_no_bytes(d))
         rc = STORE_MAX_BYTES;
-    if (c->max_msgs > 0 && msgs > (uint64_t)c->max_msgs && !replacement_adds_no_message(d))
+    if (c->max_msgs > 0 && msgs > (uint64_t)c->max_msgs && !replacement_keeps_message_count(d))
         rc = STORE_MAX_MSGS;
-    if (rc != STORE_OK && should_wait_for_in_flight_to_free_room(d))
+    if (rc != STORE_OK && should_wait_for_room(d))
         return VERDICT_LATER;
     if (rc == STORE_OK && (c->discard_new_per_subject || copy.never_evicts) && c->max_msgs_per_subject > 0 &&
         header_value(&d->headers, HEADER_ROLLUP).len == 0) {
@@ -141,7 +141,7 @@ static enum verdict check_limits_for_trace_only_message(struct incoming *d)
 }
 
 /* Repeats the checks of size and quota for a message that a counter or a schedule has enlarged. */
-static enum verdict admit_enlarged_message(struct incoming *d)
+static enum verdict recheck_limits_if_message_grew(struct incoming *d)
 {
     const struct stream_message *m = &d->entry->message;
     if (d->hdr.len + d->data.len <= m->hdr.len + m->data.len)
@@ -169,8 +169,8 @@ enum {
     CLIENTS = 16 /* not for a message from a source, a schedule or the stream itself */
 };
 
-/* The admission checks, for messages that are stored directly and for staged ones. The first refusal is the
- * reply, so a check has two rows where the Go server's order differs between those paths.
+/* The admission checks in order, for messages that are stored directly and for staged ones. The client gets
+ * the first refusal, so a check has two rows if the Go server orders it differently on the two paths.
  * tests/programs/test_recipes.py requires a comment on any other row that is for one path only. */
 static const struct rule {
     enum verdict (*check)(struct incoming *);
@@ -184,7 +184,7 @@ static const struct rule {
     {rule_expected_stream, BOTH | HEADERS},
     {rule_ttl_allowed, BOTH | HEADERS | CLIENTS},
     {admit_ttl, STAGED | HEADERS | CLIENTS}, /* direct: rule_ttl, just before the append */
-    /* The retry of a stored message expects an outdated sequence, so its ID is checked first. */
+    /* Duplicates come before expected sequences: a retried publish expects a sequence that is outdated. */
     {admit_id, BOTH | HEADERS},
     {refuse_if_store_is_behind_tier, BOTH},
     {rule_no_source, STAGED | HEADERS | CLIENTS},
@@ -199,15 +199,15 @@ static const struct rule {
     {admit_rollup, BOTH | APPLIED | HEADERS},
     /* Checked again, because a counter or schedule changes the headers; direct: rule_size */
     {rule_header_size, STAGED | HEADERS},
-    {admit_enlarged_message,
-     STAGED | HEADERS},                /* direct path: rule_size, and the append reserves the quota */
+    {recheck_limits_if_message_grew,
+     STAGED | HEADERS},                /* DIRECT: rule_size, and the append reserves the quota */
     {admit_sequence, STAGED},          /* direct: the store checks it */
     {admit_limits, STAGED},            /* direct: the store checks them */
     {admit_last_id, STAGED | HEADERS}, /* direct: rule_expected_last_id */
     {rule_counter, DIRECT},
     {rule_size, DIRECT},                           /* again, for a counter's new body */
     {rule_server_room, DIRECT},                    /* staged: admit_quota */
-    {check_limits_for_trace_only_message, DIRECT}, /* the staged path uses admit_limits */
+    {check_limits_for_trace_only_message, DIRECT}, /* admit_limits checks a STAGED message. */
 };
 
 static const struct inflight no_batch;
@@ -283,7 +283,7 @@ enum verdict admit_quota(struct incoming *d, uint64_t bytes)
         return v;
     enum js_error error = quota_reserve(d, needed);
     if (error != JS_OK && d->entry != NULL && !header_found(&d->headers, HEADER_BATCH_ID) &&
-        should_wait_for_in_flight_to_free_room(d))
+        should_wait_for_room(d))
         return VERDICT_LATER;
     if (error != JS_OK)
         return refuse(d, error);

@@ -71,7 +71,7 @@ void reply_puback(const struct incoming *d, uint64_t seq, bool duplicate)
     if (!codec_out_ok(out) || (s->config.no_ack && dead_copy_hops(d->hdr) == 0))
         return;
     if (d->hdr.len > 0 && !is_replicated(s) && !store_syncs_each_commit(s->store) &&
-        dead_copy_needs_sync(d->hdr))
+        dead_copy_must_sync_before_ack(d->hdr))
         reply_when_synced(s, d->entry->message.reply, codec_out_slice(out));
     else
         send_puback_when_durable(s, d->entry->message.reply, codec_out_slice(out), seq);
@@ -244,7 +244,7 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
         release_reserved_quota(s);
         return refused_by_rule(s, d);
     }
-    const bool defers_limits = replacement_must_precede_limits(d);
+    const bool defers_limits = must_end_schedule_before_limits(d);
     struct store_append a = {.seq = d->entry->mirrored ? d->entry->seq : 0,
                              .ts = d->ts,
                              .ttl_s = d->ttl,
@@ -271,7 +271,7 @@ static enum stream_applied append_incoming(struct stream *s, struct incoming *d,
         registry_assume_stored(&s->consumer_registry, *seq - 1);
     if (!registry_stored(&s->consumer_registry, *seq, d->subject) &&
         s->config.retention == RETENTION_WORKQUEUE)
-        unmatched_remember_subject(&s->consumer_registry.unmatched, d->subject);
+        unmatched_add_unconsumed_subject(&s->consumer_registry.unmatched, d->subject);
     schedules_stored(s, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, now);
     rc = roll_up(s, d, *seq);
     if (rc != STORE_OK)
@@ -437,7 +437,7 @@ enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e
         repeat_rollup(s, &d, seq);
     if (!finish)
         return STREAM_APPLIED;
-    const bool defers_limits = replacement_must_precede_limits(&d);
+    const bool defers_limits = must_end_schedule_before_limits(&d);
     if (e->batch.len == 0 && !defers_limits && stream_resume_policy(s) != STORE_OK)
         return STREAM_BROKEN;
     (void)rule_rollup(&d); /* sets d.rollup, and refuses nothing that was admitted */

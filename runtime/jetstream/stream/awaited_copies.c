@@ -20,18 +20,19 @@ static void put_name(struct byte_buf *names, slice name)
     buf_bytes(names, slice_ptr(name), name.len);
 }
 
-bool source_consumers_are_absent(const struct stream *s)
+bool is_source_consumer_missing(const struct stream *s)
 {
     return s->awaited_copies.names.len > 0 || s->awaited_copies.names.failed;
 }
 
-bool source_consumers_are_awaited(const struct stream *s)
+bool must_keep_msgs_for_absent_sources(const struct stream *s)
 {
-    return source_consumers_are_absent(s) && s->leads;
+    return is_source_consumer_missing(s) && s->leads;
 }
 
-/* Frees `due`, the list of all expected consumers. */
-static void await_absent_consumers(struct stream *s, struct byte_buf due)
+/* Sets the list of awaited consumers to the names in `due`, and frees `due`. It skips consumers that exist,
+ * and those of mirrors that have reported that they no longer copy. */
+static void set_awaited_consumer_names(struct stream *s, struct byte_buf due)
 {
     struct awaited_copies *a = &s->awaited_copies;
     struct byte_buf absent = {.failed = due.failed};
@@ -45,14 +46,15 @@ static void await_absent_consumers(struct stream *s, struct byte_buf due)
     a->names = absent;
 }
 
-static void resume_retention_if_wait_ended(struct stream *s, bool was_awaiting)
+static void resume_retention_if_ready(struct stream *s, bool was_awaiting)
 {
-    if (was_awaiting && !source_consumers_are_awaited(s) && s->config.retention != RETENTION_LIMITS)
+    if (was_awaiting && !must_keep_msgs_for_absent_sources(s) && s->config.retention != RETENTION_LIMITS)
         retention_sweep(s, 1);
 }
 
-/* Under limits retention, external mirrors and sources use direct consumers named NAME-RANDOM, and will next
- * request the durable NAME. They may have refused messages that the direct consumers delivered. */
+/* Appends the names of the direct consumers, without their random suffix. An external mirror or source has
+ * such a consumer while this stream has limits retention. After a change of retention it will request a
+ * durable consumer with that shorter name, and may still need the messages that were delivered. */
 static void list_direct_consumers(const struct consumer_registry *m, struct byte_buf *due)
 {
     for (size_t i = 0; m->internal > 0 && i < m->count; i++) {
@@ -67,13 +69,13 @@ void awaited_copies_refresh_consumer_list(struct stream *s)
 {
     struct awaited_copies *a = &s->awaited_copies;
     struct byte_buf due = {0};
-    bool was_awaiting = source_consumers_are_awaited(s);
+    bool was_awaiting = must_keep_msgs_for_absent_sources(s);
     if (a->list != NULL && s->config.retention != RETENTION_LIMITS) {
         a->list(a->ctx, &due);
         list_direct_consumers(&s->consumer_registry, &due);
     }
-    await_absent_consumers(s, due);
-    resume_retention_if_wait_ended(s, was_awaiting);
+    set_awaited_consumer_names(s, due);
+    resume_retention_if_ready(s, was_awaiting);
 }
 
 void stream_await_source_consumers(struct stream *s, stream_copies_fn *list, void *ctx)
@@ -83,33 +85,34 @@ void stream_await_source_consumers(struct stream *s, stream_copies_fn *list, voi
     awaited_copies_refresh_consumer_list(s);
 }
 
-void awaited_copies_turn(struct stream *s, int64_t now)
+void awaited_copies_refresh_if_due(struct stream *s, int64_t now)
 {
-    if (!source_consumers_are_awaited(s) || now < s->awaited_copies.check_at)
+    if (!must_keep_msgs_for_absent_sources(s) || now < s->awaited_copies.check_at)
         return;
     s->awaited_copies.check_at = now + NS_PER_SECOND;
     awaited_copies_refresh_consumer_list(s);
 }
 
-void awaited_copies_on_consumer_joined(struct stream *s, const struct consumer_config *c)
+void awaited_copies_check_new_consumer(struct stream *s, const struct consumer_config *c)
 {
     struct awaited_copies *a = &s->awaited_copies;
-    bool was_awaiting = source_consumers_are_awaited(s);
-    if (!source_consumers_are_absent(s))
+    bool was_awaiting = must_keep_msgs_for_absent_sources(s);
+    if (!is_source_consumer_missing(s))
         return;
-    /* The name of a probe is that of the durable consumer, an underscore and a random suffix. */
+    /* A mirror or source checks its origin with a probe consumer (config/probe.h). The probe's name is that
+     * of the durable consumer, an underscore and a random suffix. */
     const uint8_t *end = consumer_is_probe(c) ? memrchr(slice_ptr(c->name), '_', c->name.len) : NULL;
     slice name = end != NULL ? slice_first(c->name, (size_t)(end - c->name.ptr)) : c->durable_name;
     if (!has_name(&a->names, name))
         return;
-    if (a->stopped.failed) /* After an allocation failure the list is refilled by the mirrors' next probes. */
+    if (a->stopped.failed) /* The list has lost a name. The stopped mirrors' next probes refill it. */
         buf_free(&a->stopped);
     if (end != NULL && js_metadata_get(&c->metadata, STOPPED_KEY).len > 0)
         put_name(&a->stopped, name);
     struct byte_buf due = a->names;
     a->names = (struct byte_buf){0};
-    await_absent_consumers(s, due);
-    resume_retention_if_wait_ended(s, was_awaiting);
+    set_awaited_consumer_names(s, due);
+    resume_retention_if_ready(s, was_awaiting);
 }
 
 void awaited_copies_free(struct awaited_copies *a)

@@ -1,23 +1,23 @@
 /* awaited_copies.h: makes an interest stream or work queue keep its messages for the mirrors and sources that
- * name it, and have no durable consumer yet.
+ * read from it but have no durable consumer yet, as after it was recreated or its retention changed.
  *
- * This happens after the stream is recreated or its retention changes. The configurations of the account show
- * which consumers are due, so nothing is stored. A mirror that has stopped says so in its probe.
+ * The expected consumers are derived from the account's stream configurations, so nothing is stored. A mirror
+ * that has stopped reports that in its probe request, and is then no longer awaited.
  *
- * Owner thread: the stream's. After an allocation failure the stream keeps its messages, and asks again. */
+ * Owner thread: the stream's. After an allocation failure the stream keeps its messages and retries later. */
 #ifndef JETSTREAM_STREAM_AWAITED_COPIES_H
 #define JETSTREAM_STREAM_AWAITED_COPIES_H
 
 #include "jetstream/stream/stream.h"
 
-/* Appends the names of the consumers that mirrors and sources will create, each after its length. */
+/* Appends the consumer names that this stream's mirrors and sources use, each after its varint length. */
 typedef void stream_copies_fn(void *ctx, struct byte_buf *names);
 
 struct awaited_copies {
     stream_copies_fn *list; /* or NULL */
     void *ctx;
-    struct byte_buf names;   /* the expected consumers that are absent, in the form that `list` writes */
-    struct byte_buf stopped; /* the consumers of mirrors that have stopped, in the same form */
+    struct byte_buf names;   /* the consumers that mirrors and sources have yet to create; see `list` */
+    struct byte_buf stopped; /* the consumers of stopped mirrors, which are not awaited; same format */
     int64_t check_at;
 };
 
@@ -26,14 +26,14 @@ void stream_await_source_consumers(struct stream *, stream_copies_fn *, void *ct
 
 /* ---- for the stream's own files ---- */
 
-/* Returns true if the consumer of a mirror or source is expected, and has not joined this replica. */
-bool source_consumers_are_absent(const struct stream *);
-/* Returns true if this replica leads, and must keep its messages for such an absent consumer. */
-bool source_consumers_are_awaited(const struct stream *);
+/* Returns true if a mirror or source reads this stream, and its consumer does not run on this replica. */
+bool is_source_consumer_missing(const struct stream *);
+/* Returns true if this replica is the leader and is_source_consumer_missing, so messages must be kept. */
+bool must_keep_msgs_for_absent_sources(const struct stream *);
 void awaited_copies_refresh_consumer_list(struct stream *);
-/* Refreshes the list of expected consumers once a second, as a mirror may be deleted. Call it each turn. */
-void awaited_copies_turn(struct stream *, int64_t now);
-void awaited_copies_on_consumer_joined(struct stream *, const struct consumer_config *);
+/* Call this each turn. It refreshes the expected consumers once a second, to notice a deleted mirror. */
+void awaited_copies_refresh_if_due(struct stream *, int64_t now);
+void awaited_copies_check_new_consumer(struct stream *, const struct consumer_config *);
 void awaited_copies_free(struct awaited_copies *);
 
 #endif

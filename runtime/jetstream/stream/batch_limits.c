@@ -7,7 +7,7 @@ void stream_limit_batches(struct stream *s, struct stream_batch_limits limits)
     s->options.batches = limits;
 }
 
-void stream_set_ack_v2(struct stream *s, bool on)
+void stream_use_v2_ack_subjects(struct stream *s, bool on)
 {
     s->options.ack_v2 = s->view.ack_v2 = on;
 }

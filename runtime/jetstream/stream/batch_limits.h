@@ -9,6 +9,6 @@ void stream_limit_batches(struct stream *, struct stream_batch_limits);
 /* [the stream's thread] Replaces the `max_payload` of the stream's options, also for its consumers. */
 void stream_limit_payload(struct stream *, int64_t max_payload);
 /* [the stream's thread] Replaces the `ack_v2` of the stream's options, for its consumers' next deliveries. */
-void stream_set_ack_v2(struct stream *, bool on);
+void stream_use_v2_ack_subjects(struct stream *, bool on);
 
 #endif

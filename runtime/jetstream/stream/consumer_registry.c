@@ -166,7 +166,7 @@ bool stream_may_lack_consumers(const struct stream *s)
     const struct consumer_registry *m = &s->consumer_registry;
     return s->config.retention == RETENTION_INTEREST &&
            (m->migrating || m->unopened[0] != '\0' || absent_awaits_assignments(s) ||
-            source_consumers_are_awaited(s));
+            must_keep_msgs_for_absent_sources(s));
 }
 
 struct stream_consumer *stream_consumer_join(struct stream *s, const struct consumer_config *config,
@@ -191,7 +191,7 @@ struct stream_consumer *stream_consumer_join(struct stream *s, const struct cons
     m->count++;
     count_consumer(m, config, true);
     absent_note_consumer(s, config, false);
-    awaited_copies_on_consumer_joined(s, config);
+    awaited_copies_check_new_consumer(s, config);
     list_dead_letters(m, who, true);
     s->view.report_removals = report_removals;
     note_invisible_messages(s, who);
@@ -234,8 +234,8 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
     size_t at = 0;
     while (m->list[at] != who)
         at++;
-    /* A last-per-subject consumer, or that of a mirror or source, can still need messages below its ack floor
-     * (position_counts). */
+    /* A last-per-subject consumer, or that of a mirror or source, can keep messages below its ack floor (see
+     * position_counts). So after its deletion, the search for unneeded messages starts at 1. */
     uint64_t floor = who->config->deliver_policy == DELIVER_LAST_PER_SUBJECT || who->config->sourcing
                          ? 0
                          : who->ops->floor(who->consumer);
@@ -249,7 +249,7 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
         absent_note_consumer(s, who->config, true);
     m->count--;
     memmove(&m->list[at], &m->list[at + 1], (m->count - at) * sizeof(struct stream_consumer *));
-    /* In a work queue, a mirror's or source's consumer may have kept messages that others acknowledged. */
+    /* A work queue may hold acknowledged messages that only this mirror's or source's consumer needed. */
     bool kept_jobs = consumer_is_copier(who->config) && s->config.retention == RETENTION_WORKQUEUE;
     free(who);
     if (deleted && (s->config.retention == RETENTION_INTEREST || kept_jobs))
@@ -430,8 +430,8 @@ static void report_removed(struct stream *s, int64_t now)
     bool many = m->many_gone, all_evicted = !m->some_requested;
     m->gone = (struct byte_buf){0};
     m->many_gone = m->some_requested = false;
-    /* One bulk removal can cover all queued removals. If a client's request caused some, the evictions are
-     * still reported singly, because consumers count them as missed. */
+    /* With `many`, consumers get one report for all queued removals. If that mixes evictions with removals by
+     * clients, each eviction is also reported singly, because consumers count evictions as missed. */
     while ((!many || (!all_evicted && !gone.failed)) && reader_left(&r) > 0) {
         struct removal one = {take_u64(&r), now};
         s->view.evicted = take_u8(&r) != 0;
@@ -455,7 +455,7 @@ void registry_report_purge(struct stream *s, struct purge_report report, int64_t
     const struct consumer_registry *m = &s->consumer_registry;
     if (m->holder != NULL) {
         m->holder->removed(m->holder, 0, SLICE_EMPTY);
-        m->holder->removal_mark = UINT64_MAX; /* A successful purge replaces this value afterwards. */
+        m->holder->removal_mark = UINT64_MAX; /* The purge counts as not durable until its reply sets this. */
     }
     if (m->gone.len > 0 || m->many_gone)
         report.list = NULL;
@@ -511,9 +511,9 @@ void registry_rewound(struct stream *s, uint64_t last, int64_t now)
 void registry_notify(struct stream *s, int64_t now)
 {
     stream_report_removals(s, now);
-    awaited_copies_turn(s, now);
+    awaited_copies_refresh_if_due(s, now);
     /* Consumers deliver nothing during the recovery. stream_open has already enforced the limits. */
-    s->view.visible = s->ready && !jobs_is_initial_expiry_pending(s, now) ? stream_visible(s) : 0;
+    s->view.visible = s->ready && !jobs_must_expire_after_open(s, now) ? stream_visible(s) : 0;
     if (s->tier != NULL && is_replicated(s))
         registry_assume_stored(&s->consumer_registry, s->view.visible);
     if (s->consumer_registry.with_matches != NULL)

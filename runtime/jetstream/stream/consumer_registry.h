@@ -27,8 +27,8 @@ struct stream_consumer {
     uint64_t quiet_from;
     struct stream_consumer *next_new; /* the next consumer that has new matches */
     struct stream_consumer *next_with_dead_letters;
-    bool spares_jobs; /* The consumer has a dead-letter subject, and max_age waits for it (jobs.h). */
-    bool stops_keys;  /* The consumer has a dead-letter subject and midge.stop_key. */
+    bool spares_jobs; /* max_age keeps messages until this consumer has dead-lettered them (jobs.h). */
+    bool stops_keys;  /* midge.stop_key: a dead letter stops the delivery of its key until a redrive. */
 };
 
 static inline bool consumer_is_copier(const struct consumer_config *c)
@@ -57,7 +57,7 @@ struct consumer_registry {
     unsigned holds;       /* see stream_hold_retention */
     unsigned leases;      /* the number of backup leases; see stream_lease_take */
     uint64_t lease_token; /* Identifies the current backup leases. It changes when they lapse. */
-    /* What this leader has last proposed as FACT_LEASED. */
+    /* The value of FACT_LEASED that this leader has last proposed. */
     enum { LEASED_UNPROPOSED, LEASED_NO, LEASED_YES } proposed_leased;
     bool migrating; /* see stream_set_migrating */
     /* The consumers that have new matches. */

@@ -68,7 +68,7 @@ struct direct_get {
     bool stale; /* The get is served with GET_STALE. */
     struct store_cursor cursor;
     struct expansion expansion; /* The literal subjects for the filters of multi_last. */
-    uint64_t first;             /* The get sees no message below this sequence. */
+    uint64_t first;             /* Messages below this sequence are treated as absent. */
     uint64_t seq;               /* The sequence at which the get continues. */
     uint64_t pending;           /* The number of matches that are still to be sent. */
     uint64_t valid_through;     /* The stream's last sequence when `pending` was counted. */
@@ -144,7 +144,7 @@ static bool send_message(struct stream *s, struct direct_get *g, const struct st
     struct codec_out *out = &s->copy_hdr;
     struct store_msg emptied;
     const bool is_denied =
-        g->denials != NULL && permissions_deny_stored_subject(g->denials, m->subject, SLICE_EMPTY);
+        g->denials != NULL && permissions_is_stored_subject_denied(g->denials, m->subject, SLICE_EMPTY);
     if (is_denied) {
         emptied = (struct store_msg){.subject = m->subject, .seq = m->seq, .ts = m->ts};
         m = &emptied;
@@ -252,10 +252,11 @@ static enum store_rc get_multi(struct stream *s, struct direct_get *g, size_t bu
     struct store_filter filter;
     enum store_rc rc = filters_of(s, g, budget, up_to, &filter);
     if (rc == STORE_OK) {
-        rc = last_msgs_without_redriven(s, filter, r->seq > g->first ? r->seq : g->first, up_to, MULTI_MAX,
-                                        on_multi, &x, &total);
+        rc = list_last_msgs_skipping_redriven(s, filter, r->seq > g->first ? r->seq : g->first, up_to,
+                                              MULTI_MAX, on_multi, &x, &total);
         if (rc == STORE_OK && total == 0 && r->seq > 0) /* Matches below `seq` make an empty batch. */
-            rc = last_msgs_without_redriven(s, filter, g->first, up_to, MULTI_MAX, only_count, NULL, &total);
+            rc = list_last_msgs_skipping_redriven(s, filter, g->first, up_to, MULTI_MAX, only_count, NULL,
+                                                  &total);
     } else if (rc == STORE_NOT_FOUND) {
         rc = STORE_OK; /* No subject matches, so the reply is "No Results". */
     }
@@ -281,7 +282,7 @@ static enum store_rc seek(struct stream *s, struct direct_get *g)
     return rc;
 }
 
-static bool is_get_for_next_matching_msg(const struct get_request *r)
+static bool is_get_of_next_msg(const struct get_request *r)
 {
     return r->has_start_time || r->next_by_subj.len > 0 || r->batch > 0;
 }
@@ -291,7 +292,7 @@ static enum store_rc load_next(struct stream *s, struct direct_get *g, struct st
     const struct get_request *r = &g->request;
     enum store_rc rc;
     if (r->last_by_subj.len > 0)
-        return load_last_without_redriven(s, r->last_by_subj, m);
+        return load_last_msg_skipping_redriven(s, r->last_by_subj, m);
     if (r->next_by_subj.len > 0)
         rc = store_next(s->store, (struct store_filter){.subjects = &r->next_by_subj, .count = 1}, g->seq, m,
                         NULL);
@@ -363,7 +364,7 @@ static enum store_rc advance(struct stream *s, struct direct_get *g, size_t budg
         switch (g->step) {
         case STEP_SEEK:
             rc = g->request.has_start_time ? seek(s, g) : STORE_OK;
-            if (g->seq < g->first && is_get_for_next_matching_msg(&g->request))
+            if (g->seq < g->first && is_get_of_next_msg(&g->request))
                 g->seq = g->first;
             break;
         case STEP_COUNT:
@@ -459,11 +460,11 @@ void stream_direct_get(struct stream *s, const struct stream_message *m, const s
 void stream_direct_get_as(struct stream *s, const struct stream_message *m, const slice *subject,
                           enum get_freshness freshness, int64_t now)
 {
-    stream_direct_get_from(s, m, subject, freshness, 0, now);
+    stream_direct_get_from_seq(s, m, subject, freshness, 0, now);
 }
 
-void stream_direct_get_from(struct stream *s, const struct stream_message *m, const slice *subject,
-                            enum get_freshness freshness, uint64_t first, int64_t now)
+void stream_direct_get_from_seq(struct stream *s, const struct stream_message *m, const slice *subject,
+                                enum get_freshness freshness, uint64_t first, int64_t now)
 {
     size_t more = subject == NULL ? 0 : subject->len;
     struct direct_get *g = m->reply.len == 0 ? NULL : malloc(sizeof(*g) + m->reply.len + more);

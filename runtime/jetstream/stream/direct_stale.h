@@ -16,7 +16,7 @@ enum get_freshness {
 void stream_direct_get_as(struct stream *, const struct stream_message *, const slice *subject,
                           enum get_freshness, int64_t now);
 /* Works like stream_direct_get_as, as if the stream had no message below sequence `first`. */
-void stream_direct_get_from(struct stream *, const struct stream_message *, const slice *subject,
-                            enum get_freshness, uint64_t first, int64_t now);
+void stream_direct_get_from_seq(struct stream *, const struct stream_message *, const slice *subject,
+                                enum get_freshness, uint64_t first, int64_t now);
 
 #endif

@@ -26,9 +26,9 @@ void stream_epochs_begin(struct stream *s, uint64_t term, uint64_t index)
             (void)stream_record(s, FACT_EPOCH, slice_make(&slot, 1), SLICE_EMPTY);
         oldest = all->slots[slot].term < all->slots[oldest].term ? slot : oldest;
     }
-    if (all->group == 0 || (term <= all->newest + RAFT_TERM_LEAP && !runs_must_start_new_raft_epoch(s)))
+    if (all->group == 0 || (term <= all->newest + RAFT_TERM_LEAP && !runs_recorded_before_first_epoch(s)))
         return;
-    runs_save_raft_epochs_in_record(s);
+    runs_copy_leader_epochs_to_record(s);
     size_t n = put_uv(value, (uint64_t)all->group);
     n += put_uv(value + n, term);
     n += put_uv(value + n, index);
@@ -47,7 +47,7 @@ void stream_epochs_apply_fact(struct stream *s, const struct fact *f)
     struct byte_reader r = byte_reader_of(f->value);
     uint64_t group = take_uv(&r), term = take_uv(&r), index = take_uv(&r);
     bool valid = !r.bad && group == (uint64_t)all->group && term <= RAFT_NUMBER_MAX;
-    (void)take_uv(&r); /* Earlier releases wrote neither the server run's number nor the flag. */
+    (void)take_uv(&r); /* Skips the random number. Earlier releases wrote neither it nor the next flag. */
     const bool continues = take_uv(&r) == 1 && !r.bad;
     all->slots[f->name.ptr[0]] = (struct stream_epoch){valid ? term : 0, index, f->as_of, continues};
     all->newest = 0;

@@ -12,8 +12,8 @@ struct stream_epochs *stream_epochs(struct stream *);
  */
 void stream_epochs_reset(struct stream *, slice group);
 /* [leader] Proposes a stream epoch (consumer/epochs.h) if the Raft term has jumped by more than
- * RAFT_TERM_LEAP, or if runs.h needs one. Call it before the term's first message, with a log index of that
- * term. If the proposal fails, the next leader repeats it. */
+ * RAFT_TERM_LEAP, or if runs_recorded_before_first_epoch says so. Call it before the term's first message,
+ * with a log index of that term. If the proposal fails, the next leader repeats it. */
 void stream_epochs_begin(struct stream *, uint64_t term, uint64_t index);
 /* Updates the epochs from a fact, and ignores facts of other kinds. A new epoch wakes the consumers. */
 void stream_epochs_apply_fact(struct stream *, const struct fact *);

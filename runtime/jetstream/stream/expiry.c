@@ -73,11 +73,11 @@ static bool store_marker(struct stream *s, slice subject, int64_t now)
     return !refused;
 }
 
-/* Which other messages may remain on the subject of an expired message that is queued for removal. */
+/* Says which other messages the subject of an expired message can still have when that message is removed. */
 enum survivors {
     SURVIVORS_NONE,
-    SURVIVORS_NEWER, /* Newer ones, because an update of the limits queued the message in an earlier turn. */
-    SURVIVORS_ANY,   /* Older ones too, because max_age may wait for their dead letters (jobs.h). */
+    SURVIVORS_NEWER, /* Only newer messages, stored while the expired one was queued for removal. */
+    SURVIVORS_ANY,   /* Older messages too, such as those that await their dead letters (jobs.h). */
 };
 
 static bool is_last_of_subject(struct stream *s, slice subject, uint64_t seq, enum survivors survivors)
@@ -99,7 +99,7 @@ static bool lacks_room_for_marker(const struct stream *s, slice subject)
 }
 
 /* Removes the queued expired messages and stores their delete markers. */
-static void handle_expired(struct stream *s, enum survivors survivors, int64_t now)
+static void remove_expired_msgs(struct stream *s, enum survivors survivors, int64_t now)
 {
     SCOPED_BUF expired = s->expired;
     struct byte_reader r = byte_reader_of(buf_view(&expired));
@@ -121,9 +121,9 @@ static void handle_expired(struct stream *s, enum survivors survivors, int64_t n
     }
 }
 
-void expiry_remove_queued_keeping_older(struct stream *s, int64_t now)
+void expiry_remove_queued_messages(struct stream *s, int64_t now)
 {
-    handle_expired(s, SURVIVORS_ANY, now);
+    remove_expired_msgs(s, SURVIVORS_ANY, now);
 }
 
 bool stream_may_expire(const struct stream *s)
@@ -144,23 +144,23 @@ bool expire(struct stream *s, size_t budget, int64_t now)
     if (!policy_expires_by_clock(s))
         return false;
     if (s->expired.len > 0)
-        handle_expired(s, SURVIVORS_NEWER, now);
+        remove_expired_msgs(s, SURVIVORS_NEWER, now);
     if (store_expire(s->store, wall, budget / EXPIRE_COST, &s->expire_at) != STORE_OK)
         s->expire_at = wall + NS_PER_SECOND;
     if (s->expired.len > 0)
-        handle_expired(s, SURVIVORS_NONE, now);
+        remove_expired_msgs(s, SURVIVORS_NONE, now);
     return s->expire_at != STORE_TIME_NONE && s->expire_at <= wall;
 }
 
 /* ---- timestamps in the future ---- */
 
-#define FUTURE_MARGIN (10 * NS_PER_SECOND) /* The clocks of a cluster may differ by that much. */
-#define FUTURE_STEP   2048                 /* The most messages that one call removes. */
+#define FUTURE_MARGIN (10 * NS_PER_SECOND) /* the tolerated clock skew between servers */
+#define FUTURE_STEP   2048                 /* the most future-dated messages removed in one step */
 
-/* If the stream begins with messages dated after `future`, finds a later message that is not. Returns false
- * if there is none, or the store must first read from disk. */
-static bool find_message_after_future_timestamps(struct stream *s, const struct store_state *st,
-                                                 int64_t future, struct store_msg *found)
+/* Searches for the first message whose timestamp is not after `future`. Returns false if there is none, or if
+ * a read fails or must wait for the disk. */
+static bool find_first_not_future_dated(struct stream *s, const struct store_state *st, int64_t future,
+                                        struct store_msg *found)
 {
     struct store_msg m;
     *found = (struct store_msg){0};
@@ -179,8 +179,8 @@ static bool find_message_after_future_timestamps(struct stream *s, const struct 
     return found->seq != 0;
 }
 
-/* A message is at least as old as every later one, whatever its timestamp says. So those with timestamps in
- * the future expire with the next message whose timestamp is not in the future. */
+/* A message is at least as old as every later one, whatever its timestamp says. So future-dated messages
+ * expire together with the first later message that has a plausible timestamp. */
 int64_t expire_future_dated_messages(struct stream *s, int64_t now)
 {
     const struct store_limits *l = &s->policy.current.limits;
@@ -195,10 +195,10 @@ int64_t expire_future_dated_messages(struct stream *s, int64_t now)
     if (now < s->future_at)
         return s->future_at;
     s->future_at = now + NS_PER_SECOND;
-    if (!stream_may_expire(s) || !find_message_after_future_timestamps(s, &st, future, &witness) ||
+    if (!stream_may_expire(s) || !find_first_not_future_dated(s, &st, future, &witness) ||
         witness.ts > wall - l->max_age_ns)
         return s->future_at;
-    const uint64_t spared = jobs_first_kept_from_expiry(s);
+    const uint64_t spared = jobs_first_seq_to_keep(s);
     for (unsigned n = 0;
          n < FUTURE_STEP && store_next(s->store, STORE_ALL, m.seq + 1, &m, NULL) == STORE_OK &&
          m.seq < witness.seq && m.seq < spared && m.ts > future;
@@ -208,7 +208,7 @@ int64_t expire_future_dated_messages(struct stream *s, int64_t now)
     }
     if (s->expired.len > 0)
         s->future_at = now + EXPIRE_MIN_DELAY;
-    handle_expired(s, SURVIVORS_NEWER, now);
+    remove_expired_msgs(s, SURVIVORS_NEWER, now);
     s->expire_at = sooner(s->expire_at, wall + EXPIRE_MIN_DELAY);
     return s->future_at;
 }

@@ -23,23 +23,23 @@ enum fact_kind {
     FACT_ANCESTOR = 'I',
     /* Named by source: what the source has copied from origins that have been replaced since. */
     FACT_FORMER = 'F',
-    FACT_RUNS = 'U',     /* the stream's server runs (runs.h); named by source: those of its origin */
-    FACT_MARKS = 'K',    /* the rollback markers that sources have given the stream (runs.h) */
+    FACT_RUNS = 'U',     /* The stream's server runs (runs.h); under a source's name, its origin's runs. */
+    FACT_MARKS = 'K',    /* random IDs sent by sources that saw this stream rolled back (runs.h) */
     FACT_AWAITED = 'C',  /* the digest of the consumers' filters at a backup, and its last sequence */
     FACT_SCHEDULE = 'S', /* Named by subject: when its schedule fires next, or that it was cancelled. */
-    /* Named by sequence: the consumer and the subject of a redriven message (redriven_copies.h). */
+    /* The consumer and subject of a redriven message, keyed by its sequence (redriven_copies.h). */
     FACT_REDRIVEN = 'R',
     /* The digest of the filters of a work queue's consumers, except those of mirrors and sources. */
     FACT_WORKERS = 'W',
     /* Named by slot: a term of the stream's Raft group that began after `as_of` (epoch_facts.h). */
     FACT_EPOCH = 'E',
-    /* Named by sequence: the log index of an erase that a member may have missed (stream_group_erases.c). */
+    /* Its name is an erased message's sequence, its value the erase's log index (stream_group_erases.c). */
     FACT_ERASED = 'X',
     FACT_LEASED = 'L',   /* The leader postpones removals for a backup (stream_lease_take). */
-    FACT_UNCOPIED = 'Q', /* The first message whose copy $MQTT_msgs may lack (mqtt/stream/republish.c). */
-    /* $MQTT_msgs has two facts for responses through service imports (mqtt/node/forward_responses.c). */
+    FACT_UNCOPIED = 'Q', /* The first republished MQTT message whose copy in $MQTT_msgs is unconfirmed. */
+    /* The next two belong to $MQTT_msgs, for responses through service imports (forward_responses.c). */
     FACT_REPLY_SECRET = 'Y',
-    FACT_DEADLINE = 'D', /* Named by account and request: the deadline of the next response. */
+    FACT_DEADLINE = 'D', /* The deadline of a request's next response, keyed by account and request. */
     /* Named by a durable consumer with mem_storage: whether a restart has ended it, and its filters. */
     FACT_VOLATILE = 'v',
     FACT_LAST_ID = 'l',    /* the ID of the message `as_of` */

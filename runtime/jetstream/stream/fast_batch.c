@@ -248,7 +248,7 @@ static void stored(const struct incoming *d, const struct fast_position *p, stru
 static void refused(const struct incoming *d, const struct fast_position *p, struct fast_batch **at)
 {
     struct fast_batch *b = *at;
-    b->through = stream_last(d->s); /* Another publisher's message may be the refusal's cause. */
+    b->through = stream_last(d->s); /* The refusal may rest on any stored message, so a rollback voids it. */
     advance_landed(b);
     if (!p->gap_ok && b->last == 1) {
         reply_error(d->s, d->entry->message.reply, d->why, d->reveals_state ? reply_mark(d->s) : 0);

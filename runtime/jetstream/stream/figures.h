@@ -1,4 +1,4 @@
-/* figures.h: the numbers of a stream's state, for monitoring that needs no JSON.
+/* figures.h: a stream's state as plain numbers, for monitoring.
  *
  * Owner thread: the stream's. */
 #ifndef JETSTREAM_STREAM_FIGURES_H
@@ -16,6 +16,6 @@ struct stream_figures stream_figures_of(struct stream *);
  * that, it returns the number of all messages. */
 uint64_t stream_match_count_upper_bound(struct stream *, struct store_filter);
 /* If the stream has a tier, writes a JSON member `state` that contains only `midge_tier`. */
-void stream_tier_state_write(struct stream *, struct codec_json_writer *);
+void stream_write_tier_state(struct stream *, struct codec_json_writer *);
 
 #endif

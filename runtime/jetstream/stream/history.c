@@ -110,13 +110,13 @@ bool history_begin(struct incoming *d)
     if (!d->replayed && !history_log_prepare(s))
         return false;
     history_log_count(d);
-    if (d->hdr.len == 0 && !s->config.allow_msg_schedules && !runs_record_is_due(s))
+    if (d->hdr.len == 0 && !s->config.allow_msg_schedules && !must_record_server_run(s))
         return true;
     if (!d->replayed)
         d->seq = stream_last(s) + 1;
     return (id.len == 0 || d->replayed || !keeps_id(s, d->hdr) || history_log_id(d, id)) &&
            (is_replicated(s) || note_write(d)) && positions_note(d) && schedules_note(d) &&
-           redriven_copy_record_fact(d) && runs_record_current_server_run(d);
+           record_fact_for_redriven_copy(d) && runs_record_current_server_run(d);
 }
 
 void history_abort(const struct incoming *d)
@@ -197,7 +197,7 @@ static slice digest_of_id(slice id, char text[DIGEST_TEXT])
     return slice_str(text);
 }
 
-static bool is_digest(slice id)
+static bool is_msg_id_digest(slice id)
 {
     return id.len == DIGEST_TEXT - 1 && slice_starts(id, DIGEST_PREFIX);
 }
@@ -205,17 +205,18 @@ static bool is_digest(slice id)
 bool history_matches_last_msg_id(slice last, slice id)
 {
     char text[DIGEST_TEXT];
-    return slice_eq(last, id) || (is_digest(last) && slice_eq(last, digest_of_id(id, text)));
+    return slice_eq(last, id) || (is_msg_id_digest(last) && slice_eq(last, digest_of_id(id, text)));
 }
 
-static void rewrite_history_once_durable(struct stream *s)
+static void schedule_history_rewrite(struct stream *s)
 {
     struct store_progress p;
     store_progress(s->store, &p);
     s->history.erased_mark = p.written;
 }
 
-/* A mirror's last sequence may be a gap, but no publisher expects a mirror's last message ID. */
+/* Removes the traces of an erased message from the history. If it was the stream's last message, the last
+ * message ID is replaced by its digest. A mirror replaces that ID after every erase. */
 void history_forget_erased_message(struct stream *s, uint64_t seq)
 {
     char text[DIGEST_TEXT];
@@ -223,20 +224,22 @@ void history_forget_erased_message(struct stream *s, uint64_t seq)
     if (s->history.store == NULL)
         return;
     if ((seq == stream_last(s) || s->config.has_mirror) && s->last_id.len > 0 &&
-        !is_digest(codec_out_slice(&s->last_id)))
+        !is_msg_id_digest(codec_out_slice(&s->last_id)))
         out_set(&s->last_id, digest_of_id(codec_out_slice(&s->last_id), text));
     const struct fact *known = facts_get(&s->facts, FACT_LAST_ID, SLICE_EMPTY);
     if (known != NULL && known->as_of == seq) {
         const slice id = seq == stream_last(s) ? codec_out_slice(&s->last_id) : SLICE_EMPTY;
-        /* After an allocation failure the fact stays until the next message with an ID. */
+        /* If this fails to allocate, the erased message's ID stays recorded until the next message with an
+         * ID. */
         (void)history_set(s, &(struct fact){FACT_LAST_ID, SLICE_EMPTY, id, stream_last(s)});
     }
     h->erased_first = h->erased_first != 0 && h->erased_first < seq ? h->erased_first : seq;
     h->erased_last = h->erased_last > seq ? h->erased_last : seq;
-    rewrite_history_once_durable(s);
+    schedule_history_rewrite(s);
 }
 
-/* The removals of a rollup are durable by now, so recovery no longer needs the rollup's subject. */
+/* Returns whether the fact is obsolete, or is the FACT_ROLLUP of an erased message. That one would reveal the
+ * message's subject, and recovery no longer needs it, because the rollup's removals are durable. */
 static bool is_obsolete_after_erase(void *stream, const struct fact *f)
 {
     const struct stream *s = stream;
@@ -249,7 +252,7 @@ static bool is_obsolete_after_erase(void *stream, const struct fact *f)
 static void purge_erased_messages_from_history(struct stream *s)
 {
     if (stream_is_removing(s))
-        rewrite_history_once_durable(s);
+        schedule_history_rewrite(s);
     if (stream_is_removing(s) || !stream_is_durable(s, s->history.erased_mark))
         return;
     facts_prune(&s->facts, is_obsolete_after_erase, s);
@@ -331,7 +334,7 @@ void stream_write_duplicate_window(const struct stream *s, uint64_t through, str
         msg_ids_write(&s->ids, through, out);
 }
 
-enum store_rc stream_read_duplicate_window(struct stream *s, slice bytes)
+enum store_rc stream_replace_known_msg_ids(struct stream *s, slice bytes)
 {
     uint64_t through;
     enum store_rc rc = msg_ids_read(&s->ids, bytes, &through);
@@ -365,7 +368,8 @@ void stream_ancestors_write(const struct stream *s, struct codec_json_writer *w)
 {
     char text[1024];
     size_t len = 0;
-    /* A mirror gets the messages after its backup again, with their sequences and timestamps. */
+    /* Each entry has the identity of a backed-up stream and the last sequence shared with it. That is the
+     * backup's end, or INT64_MAX for a mirror, which refetches all later messages unchanged. */
     for (const struct fact *f = NULL; len + 32 < sizeof text && (f = facts_next(&s->facts, f)) != NULL;) {
         if (f->kind == FACT_ANCESTOR && f->name.len == 8)
             len += (size_t)snprintf(text + len, 32, "%.8s %" PRIu64 " ", (const char *)f->name.ptr,
@@ -402,7 +406,7 @@ bool stream_history_read(struct stream *s, slice bytes, uint64_t last)
     if (reader_left(&r) == 0)
         return true;
     s->history.has_snapshot_ids =
-        stream_read_duplicate_window(s, take_bytes(&r, reader_left(&r))) == STORE_OK;
+        stream_replace_known_msg_ids(s, take_bytes(&r, reader_left(&r))) == STORE_OK;
     if (!s->history.has_snapshot_ids)
         stream_log(s, 2, "Stream '%.*s' could not use the message ids of a snapshot", (int)s->config.name.len,
                    (const char *)s->config.name.ptr);

@@ -46,8 +46,8 @@ struct source_position {
 struct source_position stream_position(const struct stream *, slice name);
 /* Like stream_record, for a position that no stored message shows. */
 bool stream_record_position(struct stream *, slice name, const struct source_position *);
-/* Returns true if an update has given the stream its first sources since it was opened. */
-bool stream_gained_sources(const struct stream *);
+/* Returns true if, since the stream was opened, an update has added sources while it had none. */
+bool stream_has_gained_first_sources(const struct stream *);
 /* Returns true if the position of every configured source is known. */
 bool stream_knows_positions(const struct stream *);
 
@@ -73,12 +73,12 @@ enum store_rc stream_facts_read(struct stream *, slice bytes, uint64_t last);
 /* Takes a position from the Go server's part of a snapshot that ends at `as_of`, unless a later one is known.
  * Returns false on allocation failure. */
 bool stream_restore_position(struct stream *, slice name, uint64_t seq, slice identity, uint64_t as_of);
-/* Appends the duplicate window up to sequence `through`, unless the stored messages have all its IDs. */
+/* Appends the duplicate window's IDs up to `through`, but only if some may be of removed messages. */
 void stream_write_duplicate_window(const struct stream *, uint64_t through, struct byte_buf *);
 /* Replaces the duplicate window by that of another replica. Returns the errors of msg_ids_read. */
-enum store_rc stream_read_duplicate_window(struct stream *, slice bytes);
+enum store_rc stream_replace_known_msg_ids(struct stream *, slice bytes);
 bool stream_has_msg_ids_from_snapshot(const struct stream *);
-/* Appends the sources.db that a backup carries, with the facts and the duplicate window. */
+/* Appends the content of a backup's sources.db file, which includes the facts and the duplicate window. */
 void stream_backup_history(const struct stream *, struct byte_buf *);
 /* If the stream was restored, writes the JSON member from which a mirror or source learns the backups that it
  * descends from. */

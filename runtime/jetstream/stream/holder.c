@@ -24,10 +24,10 @@ bool stream_is_releasing(const struct stream *s)
            s->policy.uninformed;
 }
 
-bool stream_removal_may_fail(const struct stream *s)
+bool stream_has_unsynced_removal(const struct stream *s)
 {
     struct store_progress p;
-    if (is_replicated(s)) /* A replicated removal cannot be undone, because the Raft log repeats it. */
+    if (is_replicated(s)) /* A disk failure cannot undo a replicated removal: the Raft log repeats it. */
         return false;
     if (s->purges != NULL || s->removal != NULL || s->postponed_removals > 0)
         return true;
@@ -45,10 +45,10 @@ bool stream_has_durable_msg_id(const struct stream *s, slice id)
     return seq != 0 && seq <= stream_visible(s);
 }
 
-uint64_t stream_last_expiring_id_seq(const struct stream *s)
+uint64_t stream_seq_of_ids_dropped_next(const struct stream *s)
 {
     const size_t newer = lasting_ids(s) / 2;
-    return s->ids.count > newer ? msg_ids_seq_at(&s->ids, s->ids.count - newer - 1) : 0;
+    return s->ids.count > newer ? msg_ids_seq_at_index(&s->ids, s->ids.count - newer - 1) : 0;
 }
 
 bool stream_store_own(struct stream *s, slice subject, slice data, int64_t now)

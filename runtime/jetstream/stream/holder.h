@@ -43,12 +43,12 @@ void stream_check_interest_from(struct stream *, uint64_t seq);
 /* Returns whether retention still has removals to carry out or to propose. */
 bool stream_is_releasing(const struct stream *);
 /* Returns whether a purge or delete is not durable yet, so that a failure of the disk would undo it. */
-bool stream_removal_may_fail(const struct stream *);
+bool stream_has_unsynced_removal(const struct stream *);
 /* Returns whether a message with this Nats-Msg-Id is durable, and its ID is still known. */
 bool stream_has_durable_msg_id(const struct stream *, slice id);
-/* Returns the last sequence whose message ID the stream will soon forget, or 0. An ID counts as such once
- * half of the IDs that the stream can keep are newer. */
-uint64_t stream_last_expiring_id_seq(const struct stream *);
+/* The stream keeps its newest N message IDs beyond its duplicate window, where N is lasting_ids(). Returns
+ * the last sequence whose ID is not among the newest N/2, or 0. The IDs up to that one are dropped next. */
+uint64_t stream_seq_of_ids_dropped_next(const struct stream *);
 /* Stores or proposes a message of the holder, whatever the quotas say. Returns false if that failed. */
 bool stream_store_own(struct stream *, slice subject, slice data, int64_t now);
 /* Removes a message, or proposes that. Returns false if that failed. */

@@ -5,7 +5,7 @@
 
 #include "jetstream/config/js_time.h"
 
-#define COUNT_BUDGET 1000 /* messages that a count for monitoring may look at */
+#define COUNT_BUDGET 1000 /* the most messages that stream_match_count_upper_bound examines */
 
 #define LOST_LISTED_MAX 100000 /* sequences */
 #define LOST_MAX        256    /* ranges that a reply lists */
@@ -43,7 +43,7 @@ struct stream_figures stream_figures_of(struct stream *s)
     struct stream_figures f = {.consumers = stream_consumer_count(s),
                                .refused_copies = s->misses.counts[MISS_REFUSED_COPY]};
     store_state(s->store, &f.state);
-    f.state.num_subjects += tiering_count_subjects_not_in_state(s);
+    f.state.num_subjects += tiering_subjects_not_in_store_state(s);
     return f;
 }
 
@@ -58,7 +58,7 @@ uint64_t stream_match_count_upper_bound(struct stream *s, struct store_filter fi
     return is_known ? matches : st.msgs;
 }
 
-void stream_tier_state_write(struct stream *s, struct codec_json_writer *w)
+void stream_write_tier_state(struct stream *s, struct codec_json_writer *w)
 {
     if (s->tier == NULL)
         return;

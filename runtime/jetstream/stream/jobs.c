@@ -8,7 +8,7 @@
 #define REST_MIN     (200 * (NS_PER_SECOND / 1000))
 #define REST_PER_JOB (20 * (NS_PER_SECOND / 1000000))
 
-static bool may_have_consumers_yet_to_join(const struct stream *s)
+static bool may_have_unknown_consumers(const struct stream *s)
 {
     const struct consumer_registry *m = &s->consumer_registry;
     return s->ended || !s->jobs.knows_consumers || s->policy.uninformed || m->migrating ||
@@ -22,13 +22,13 @@ static uint64_t first_seq_unread_by_consumer(const struct stream *s, const struc
     return (trusted < state->delivered.stream ? trusted : state->delivered.stream) + 1;
 }
 
-uint64_t jobs_first_kept_from_expiry(void *stream)
+uint64_t jobs_first_seq_to_keep(void *stream)
 {
     const struct stream *s = stream;
     uint64_t from = UINT64_MAX;
     if (!s->jobs.are_spared)
         return from;
-    if (may_have_consumers_yet_to_join(s))
+    if (may_have_unknown_consumers(s))
         return 1;
     for (const struct stream_consumer *c = s->consumer_registry.with_dead_letters; c != NULL;
          c = c->next_with_dead_letters) {
@@ -52,7 +52,7 @@ static bool has_overdue_message(const struct stream *s, int64_t now)
 
 /* ---- the start ---- */
 
-void jobs_turn(struct stream *s, int64_t now)
+void jobs_run_initial_expiry(struct stream *s, int64_t now)
 {
     const struct stream_sink *sink = &s->options.sink;
     if (s->jobs.knows_consumers || (sink->knows_consumers != NULL && !sink->knows_consumers(sink->ctx)))
@@ -61,12 +61,12 @@ void jobs_turn(struct stream *s, int64_t now)
     if (is_replicated(s) || !has_overdue_message(s, now) || s->policy.current.limits.marker_ttl_ns > 0 ||
         !stream_may_expire(s))
         return;
-    TURN_EXEMPT(); /* No client may get a message that has expired while the stream was closed. */
+    TURN_EXEMPT(); /* All at once, so that no client gets a message that has already expired. */
     if (store_expire(s->store, stream_wall(s, now), STORE_AT_ONCE, &s->expire_at) != STORE_OK)
         s->expire_at = stream_wall(s, now);
 }
 
-bool jobs_is_initial_expiry_pending(const struct stream *s, int64_t now)
+bool jobs_must_expire_after_open(const struct stream *s, int64_t now)
 {
     return !s->jobs.knows_consumers && !is_replicated(s) && has_overdue_message(s, now);
 }
@@ -85,7 +85,9 @@ static bool consumer_does_not_need_message(void *ctx, void *who)
     return !c->spares_jobs || search->seq < first_seq_unread_by_consumer(search->stream, c);
 }
 
-/* Once its dead letter is stored, max_age may remove a message, even one that blocks its key (stop_key). */
+/* Returns whether max_age must keep the message, because a consumer may still make it a dead letter. Once
+ * that letter is stored, the message may expire, even if stop_key makes it block later messages of its key.
+ */
 static bool must_keep_for_dead_letter(const struct stream *s, const struct store_msg *m)
 {
     for (const struct stream_consumer *c = s->consumer_registry.with_dead_letters; c != NULL;
@@ -100,24 +102,24 @@ static bool must_keep_for_dead_letter(const struct stream *s, const struct store
                               &(struct unread_search){s, m->seq});
 }
 
-bool stream_keeps_for_dead_letter(const struct stream *s, const struct store_msg *m)
+bool stream_msg_awaits_dead_letter(const struct stream *s, const struct store_msg *m)
 {
     return s->jobs.are_spared && must_keep_for_dead_letter(s, m);
 }
 
-static bool may_scan_overdue_messages(const struct stream *s)
+static bool may_scan_messages_past_max_age(const struct stream *s)
 {
     return s->leads && s->jobs.are_spared && s->policy.current.limits.max_age_ns > 0 &&
-           !s->policy.suspended && !s->rewound && !may_have_consumers_yet_to_join(s);
+           !s->policy.suspended && !s->rewound && !may_have_unknown_consumers(s);
 }
 
 void jobs_begin_overdue_scan(struct stream *s, int64_t now)
 {
     struct stream_jobs *j = &s->jobs;
-    if (j->pass_at != 0 || now < j->rest_until || !may_scan_overdue_messages(s) ||
+    if (j->pass_at != 0 || now < j->rest_until || !may_scan_messages_past_max_age(s) ||
         !has_overdue_message(s, now))
         return;
-    uint64_t from = jobs_first_kept_from_expiry(s);
+    uint64_t from = jobs_first_seq_to_keep(s);
     j->pass_at = from != UINT64_MAX ? from : 0;
     j->counting = (struct overdue_jobs){0};
     if (j->pass_at == 0)
@@ -126,13 +128,13 @@ void jobs_begin_overdue_scan(struct stream *s, int64_t now)
         stream_wake(s, STREAM_NOW);
 }
 
-bool jobs_overdue_scan_step(struct stream *s, size_t, int64_t now)
+bool jobs_continue_overdue_scan(struct stream *s, size_t, int64_t now)
 {
     struct stream_jobs *j = &s->jobs;
     const struct store_limits *limits = &s->policy.current.limits;
     struct store_msg m[PASS_STEP];
     size_t count = 0, at = 0;
-    if (j->pass_at == 0 || !may_scan_overdue_messages(s) || !stream_may_expire(s)) {
+    if (j->pass_at == 0 || !may_scan_messages_past_max_age(s) || !stream_may_expire(s)) {
         j->pass_at = 0;
         return false;
     }
@@ -145,9 +147,8 @@ bool jobs_overdue_scan_step(struct stream *s, size_t, int64_t now)
         else if (j->counting.count++ == 0)
             j->counting = (struct overdue_jobs){1, m[at].seq, time_after(m[at].ts, limits->max_age_ns)};
     }
-    expiry_remove_queued_keeping_older(s, now);
-    /* After STORE_AGAIN the scan continues when the block has been read. The next scan repeats a failed
-     * read. */
+    expiry_remove_queued_messages(s, now);
+    /* After STORE_AGAIN the scan continues once the block is loaded. A read error ends this scan. */
     if (at == count && (rc == STORE_OK || rc == STORE_AGAIN))
         return rc == STORE_OK;
     j->pass_at = 0;
@@ -160,6 +161,6 @@ struct overdue_jobs stream_overdue_jobs(const struct stream *s)
 {
     struct store_state st;
     store_state(s->store, &st);
-    return may_scan_overdue_messages(s) && st.first <= s->jobs.overdue.first ? s->jobs.overdue
-                                                                             : (struct overdue_jobs){0};
+    return may_scan_messages_past_max_age(s) && st.first <= s->jobs.overdue.first ? s->jobs.overdue
+                                                                                  : (struct overdue_jobs){0};
 }

@@ -16,31 +16,32 @@
 /* The messages that a scan has found to be older than max_age, and that await their dead letters. */
 struct overdue_jobs {
     uint64_t count;
-    uint64_t first; /* the sequence of the oldest such message */
-    int64_t since;  /* the wall time at which that message reached max_age */
+    uint64_t first; /* the sequence of the oldest of the counted messages */
+    int64_t since;  /* the wall time at which the message `first` reached max_age */
 };
 
 struct stream_jobs {
-    bool are_spared;      /* max_age waits for dead letters under the configuration that is being applied */
-    bool knows_consumers; /* sink.knows_consumers has returned true */
-    uint64_t pass_at;     /* the next sequence of the running scan; 0: none is running */
+    bool are_spared;      /* max_age spares a message that may still become a dead letter. */
+    bool knows_consumers; /* All of the stream's consumers have been loaded since it was opened. */
+    uint64_t pass_at;     /* the next sequence in the scan of messages past max_age; 0: no scan */
     int64_t rest_until;   /* the monotonic time before which no scan begins */
     struct overdue_jobs counting, overdue; /* the results of the running scan, and of the last complete one */
 };
 
-/* Returns the first sequence that max_age must not remove, or UINT64_MAX. It is a store_hooks.spared_from. */
-uint64_t jobs_first_kept_from_expiry(void *stream);
-/* Expires the messages whose expiry was postponed until the opened stream's consumers had joined. */
-void jobs_turn(struct stream *, int64_t now);
-/* Returns true while consumers must see no messages, because some may have expired and await jobs_turn. */
-bool jobs_is_initial_expiry_pending(const struct stream *, int64_t now);
+/* The store's `spared_from` hook: returns the first sequence that max_age must not remove, or UINT64_MAX. */
+uint64_t jobs_first_seq_to_keep(void *stream);
+/* Removes a newly opened R1 stream's expired messages, once all its consumers are registered with it. */
+void jobs_run_initial_expiry(struct stream *, int64_t now);
+/* Returns true while jobs_run_initial_expiry has yet to remove expired messages. Consumers get nothing
+ * meanwhile. */
+bool jobs_must_expire_after_open(const struct stream *, int64_t now);
 /* Begins a scan of messages older than max_age, if needed. Call it when a message is due to expire. */
 void jobs_begin_overdue_scan(struct stream *, int64_t now);
 /* Takes one step of the scan of overdue messages. Returns true if more can be done at once. */
-bool jobs_overdue_scan_step(struct stream *, size_t budget, int64_t now);
+bool jobs_continue_overdue_scan(struct stream *, size_t budget, int64_t now);
 /* Returns true if max_age leaves this message in the stream until it has its dead letter. */
-bool stream_keeps_for_dead_letter(const struct stream *, const struct store_msg *);
-/* Returns the result of the leader's last scan. The count is 0 if its oldest message has since gone. */
+bool stream_msg_awaits_dead_letter(const struct stream *, const struct store_msg *);
+/* Returns the leader's last count of messages kept past max_age, or zeros if the oldest one is gone. */
 struct overdue_jobs stream_overdue_jobs(const struct stream *);
 
 #endif

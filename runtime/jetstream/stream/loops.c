@@ -14,10 +14,10 @@
 
 #define PATH_HEADER "Midge-Path"
 #define MARK_LEN    8
-/* How many times a stream may store a message whose Midge-Path header already names that stream. A second
- * time is legitimate when the stream is refilled from its own mirror. */
+/* A stream drops a message whose Midge-Path header already names the stream this many times. A single return
+ * is legitimate when the stream is refilled from its own mirror. */
 #define PATH_ROUNDS 2
-#define PATH_HOPS   64 /* The longest path, for a circle in which the subject keeps changing. */
+#define PATH_HOPS   64 /* the most entries in Midge-Path; ends a cycle whose subject keeps changing */
 
 static void warn(struct stream *s, const char *what, int64_t now)
 {
@@ -58,7 +58,7 @@ bool loop_ends_republish(struct stream *s, const struct stream_message *m, int64
 
 /* Writes this stream's entry for the Midge-Path header. The hash covers the domain and the creation time, so
  * that another stream of the same name, or a recreated one, does not mistake the entry for its own. */
-static void mark_of(const struct stream *s, slice subject, char mark[MARK_LEN + 1])
+static void format_midge_path_header_entry(const struct stream *s, slice subject, char mark[MARK_LEN + 1])
 {
     const slice parts[] = {codec_out_slice(&s->domain), codec_out_slice(&s->account), s->config.name,
                            subject};
@@ -68,13 +68,13 @@ static void mark_of(const struct stream *s, slice subject, char mark[MARK_LEN + 
     snprintf(mark, MARK_LEN + 1, "%08" PRIx32, (uint32_t)hash);
 }
 
-bool loop_check_and_extend_path_header(struct stream *s, const struct stream_message *m,
-                                       struct codec_out *hdr, int64_t now)
+bool loop_add_stream_to_path_header(struct stream *s, const struct stream_message *m, struct codec_out *hdr,
+                                    int64_t now)
 {
     char mark[MARK_LEN + 1], text[(PATH_HOPS + 1) * MARK_LEN];
     slice path = SLICE_EMPTY;
     unsigned rounds = 0;
-    mark_of(s, m->subject, mark);
+    format_midge_path_header_entry(s, m->subject, mark);
     if (m->hdr.len > 0)
         codec_headers_get_unchecked(m->hdr, SLICE_LIT(PATH_HEADER), &path);
     for (size_t at = 0; at + MARK_LEN <= path.len; at += MARK_LEN)
@@ -86,7 +86,7 @@ bool loop_check_and_extend_path_header(struct stream *s, const struct stream_mes
     memcpy(text, slice_ptr(path), path.len);
     memcpy(text + path.len, mark, MARK_LEN);
     codec_headers_set_unchecked(hdr, m->hdr, SLICE_LIT(PATH_HEADER), slice_make(text, path.len + MARK_LEN));
-    /* The entry is left out if it would make the message exceed max_msg_size. */
+    /* The header stays unchanged if this stream's entry would make the message exceed max_msg_size. */
     if (codec_out_ok(hdr) && s->config.max_msg_size > 0 &&
         hdr->len + m->data.len > (size_t)s->config.max_msg_size)
         hdr->len = 0;
@@ -98,7 +98,7 @@ bool loop_check_publish_for_cycle(struct stream *s, const struct stream_message 
 {
     slice path;
     if (is_delivery(m))
-        return loop_check_and_extend_path_header(s, m, hdr, now);
+        return loop_add_stream_to_path_header(s, m, hdr, now);
     if (m->hdr.len > 0 && codec_headers_get_unchecked(m->hdr, SLICE_LIT(PATH_HEADER), &path))
         codec_headers_strip(hdr, m->hdr, SLICE_LIT(PATH_HEADER));
     return true;

@@ -280,12 +280,12 @@ uint64_t msg_ids_oldest(const struct msg_ids *t)
     return used(t) > 0 ? nth_entry(t, 0)->seq : 0;
 }
 
-uint64_t msg_ids_seq_at(const struct msg_ids *t, size_t nth)
+uint64_t msg_ids_seq_at_index(const struct msg_ids *t, size_t nth)
 {
     return nth_entry(t, nth)->seq;
 }
 
-int64_t msg_ids_time_at(const struct msg_ids *t, size_t nth)
+int64_t msg_ids_timestamp_at_index(const struct msg_ids *t, size_t nth)
 {
     return nth_entry(t, nth)->ts;
 }

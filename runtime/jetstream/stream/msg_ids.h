@@ -61,8 +61,8 @@ void msg_ids_undo(struct msg_ids *, uint64_t last);
 uint64_t msg_ids_oldest(const struct msg_ids *);
 /* These return the sequence and the time of the entry at index `nth`, counted from the oldest. The sequence
  * is 0 for a replaced entry. `nth` must be below `count`. */
-uint64_t msg_ids_seq_at(const struct msg_ids *, size_t nth);
-int64_t msg_ids_time_at(const struct msg_ids *, size_t nth);
+uint64_t msg_ids_seq_at_index(const struct msg_ids *, size_t nth);
+int64_t msg_ids_timestamp_at_index(const struct msg_ids *, size_t nth);
 /* Frees the memory and leaves an empty table with the same seeds. */
 void msg_ids_free(struct msg_ids *);
 

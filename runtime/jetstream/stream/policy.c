@@ -253,8 +253,7 @@ uint64_t stream_age_bound(struct stream *s, const struct stream_policy *policy, 
     const struct store_limits *limits = &policy->limits;
     if (limits->max_age_ns <= 0 || limits->marker_ttl_ns > 0 || time < 0)
         return 0;
-    uint64_t young = store_age_bound(s->store, time - limits->max_age_ns),
-             spared = jobs_first_kept_from_expiry(s);
+    uint64_t young = store_age_bound(s->store, time - limits->max_age_ns), spared = jobs_first_seq_to_keep(s);
     return spared < young ? spared : young;
 }
 

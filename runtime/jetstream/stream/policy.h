@@ -78,11 +78,11 @@ void stream_set_migrating(struct stream *, bool migrating);
 /* Postpones the removals of interest retention. Calls nest: the removals resume when each call with `on` true
  * has been matched by one with `on` false. */
 void stream_hold_retention(struct stream *, bool on);
-/* A lease postpones the removals by interest and work queue retention for a backup, and stream_lease_take
- * returns its token. All leases lapse at a change of leader, and when the messages that they keep could make
- * a limit remove others, or refuse a subject. A lease that has lapsed may still be released. */
+/* While a backup holds a lease, interest and work queue retention remove nothing. stream_lease_take returns
+ * the lease's token. All leases lapse when the leader changes, or when the kept messages could make a limit
+ * evict other messages or refuse a publish. It is safe to release a lease that has lapsed. */
 uint64_t stream_lease_take(struct stream *);
-bool stream_lease_holds(const struct stream *, uint64_t token);
+bool stream_lease_is_valid(const struct stream *, uint64_t token);
 void stream_lease_release(struct stream *, uint64_t token);
 /* Returns true if a replicated stream's leader is going to remove the acknowledged message `seq`, because no
  * consumer needs it. This replica may have yet to receive the message. */

@@ -172,7 +172,7 @@ enum store_rc stream_track_step(struct stream *s)
         return STORE_OK;
     bool downloads =
         s->tier != NULL && !has_all_facts(s) &&
-        (facts_get(&s->facts, FACT_UNSEARCHED, SLICE_EMPTY) != NULL || tiering_awaits_recovery_takeover(s));
+        (facts_get(&s->facts, FACT_UNSEARCHED, SLICE_EMPTY) != NULL || tiering_is_recovery_unfinished(s));
     for (struct byte_reader r = tracked_names(s);
          downloads && source_table_is_before(s->search, stream_tier_first_local(s)) &&
          next_name(&r, &name);) {
@@ -201,7 +201,7 @@ enum store_rc stream_track_sources(struct stream *s, const slice *names, size_t 
     return rc;
 }
 
-bool stream_gained_sources(const struct stream *s)
+bool stream_has_gained_first_sources(const struct stream *s)
 {
     return s->history.gained_sources;
 }

@@ -321,7 +321,7 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
     return fast ? fast_publish(&d, &place) : batch ? atomic_publish(&d) : propose(&d);
 }
 
-static bool strip_headers_and_route(struct stream *s, const struct stream_publish *p, int64_t now)
+static bool strip_headers_and_publish(struct stream *s, const struct stream_publish *p, int64_t now)
 {
     if (p->message.hdr.len == 0)
         return route_publish(s, p, now);
@@ -342,11 +342,11 @@ bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t no
     if (!loop_check_publish_for_cycle(s, &p->message, &hdr, now))
         return true;
     if (hdr.len == 0 && hdr.ptr == NULL)
-        return strip_headers_and_route(s, p, now);
+        return strip_headers_and_publish(s, p, now);
     struct stream_publish copy = *p;
-    if (hdr.len > 0 && codec_out_ok(&hdr)) /* After an allocation failure, the next hop extends Midge-Path. */
+    if (hdr.len > 0 && codec_out_ok(&hdr)) /* On allocation failure the headers stay unchanged. */
         copy.message.hdr = codec_out_slice(&hdr);
-    bool taken = strip_headers_and_route(s, &copy, now);
+    bool taken = strip_headers_and_publish(s, &copy, now);
     free(hdr.ptr);
     return taken;
 }

@@ -217,27 +217,26 @@ enum store_rc recover_lost_sequences(struct stream *s, int64_t now)
                                   : STORE_NO_MEMORY;
 }
 
-/* The rollup that ends a schedule is recorded as the FACT_ROLLUP named "\1". */
-static bool has_last_message_ended_schedule(const struct stream *s)
+/* A message that ends a schedule removes it by a rollup, which leaves a FACT_ROLLUP with the name "\1". */
+static bool did_last_msg_end_schedule(const struct stream *s)
 {
     const struct fact *f = facts_get(&s->facts, FACT_ROLLUP, SLICE_LIT("\1"));
     return f != NULL && f->as_of == stream_last(s) && s->tier == NULL && !is_replicated(s);
 }
 
-/* Cuts off a partial batch and then gives the store its limits. Neither step may wait for a job. A store
- * without its limits can hold evicted messages, and does not record the evictions that only index.db knows.
- * Any removal or update in that state would leave room for those messages, and so bring them back.
- * Only the rollups of a complete batch and the end of a schedule may come first, because the store records
- * its evictions before those.
+/* Cuts off a partial atomic batch and then gives the store its limits, both synchronously. A store without
+ * limits can show messages that were evicted before. If a removal or an update came first, these would fit
+ * within the limits again, and stay. Only the rollups of a complete batch or of a schedule's end may run
+ * earlier, because the store records its evictions before those.
  *
- * A stream that allows no atomic batches can end in one only if it was updated while its server was down
- * after a crash. Other such streams save the read of their last block. */
+ * Without allow_atomic, a partial batch can exist only if the stream was updated while its server was down
+ * after a crash. So such a stream's last block is read only if the store was rebuilt. */
 static void restore_limits(struct stream *s, int64_t now)
 {
     enum store_rc rc =
         s->config.allow_atomic || store_was_rebuilt(store_local(s->store)) ? recover_tail(s, now) : STORE_OK;
     if (rc == STORE_OK &&
-        (tail_work_at(s, stream_last(s)) == TAIL_ROLL_UP_BATCH || has_last_message_ended_schedule(s)))
+        (tail_work_at(s, stream_last(s)) == TAIL_ROLL_UP_BATCH || did_last_msg_end_schedule(s)))
         rc = recover_rollups(s);  /* The evictions before a batch are recorded, so none comes back. */
     s->rewound |= rc != STORE_OK; /* stream_roll_back repeats the cut, and refuses writes until then. */
     enum store_rc limited = policy_configure(s, &s->config, SLICE_EMPTY, now);

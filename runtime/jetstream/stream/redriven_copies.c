@@ -6,7 +6,7 @@
 #include "store/tail.h"
 
 /* The value of a FACT_REDRIVEN is the length of the consumer's name, that name, and then the subject. */
-bool redriven_copy_record_fact(struct incoming *d)
+bool record_fact_for_redriven_copy(struct incoming *d)
 {
     slice consumer = dead_copy_addressee(d->hdr);
     SCOPED_BUF value = {0};
@@ -33,7 +33,7 @@ static uint64_t sequence_of(const struct fact *f)
     return take_uv(&r);
 }
 
-slice redriven_copy_consumer(const struct stream *s, uint64_t seq)
+slice redriven_copy_get_consumer_name(const struct stream *s, uint64_t seq)
 {
     const struct fact *f = fact_of(s, seq);
     struct byte_reader r = byte_reader_of(f != NULL ? f->value : SLICE_EMPTY);
@@ -74,12 +74,12 @@ bool redriven_copies_each(void *stream, uint64_t first, uint64_t last, consumer_
     return goes_on;
 }
 
-enum store_rc load_last_without_redriven(struct stream *s, slice filter, struct store_msg *m)
+enum store_rc load_last_msg_skipping_redriven(struct stream *s, slice filter, struct store_msg *m)
 {
     enum store_rc rc = store_load_last(s->store, filter, m);
     if (rc == STORE_OK && m->hdr.len > 0 && s->config.retention != RETENTION_WORKQUEUE)
-        rc = dead_copy_rewind_to_non_redriven_msg(s->store,
-                                                  (struct store_filter){.subjects = &filter, .count = 1}, m);
+        rc = dead_copy_find_last_not_redriven(s->store,
+                                              (struct store_filter){.subjects = &filter, .count = 1}, m);
     return rc;
 }
 
@@ -97,8 +97,8 @@ static bool note_last(void *ctx, uint64_t first, uint64_t last)
     return true;
 }
 
-/* Replaces each redriven message in the set by the last other message of its subject. */
-static enum store_rc replace_redriven(struct stream *s, struct seqset *seqs)
+/* Replaces each redriven message in the set by the last message of its subject that is not redriven. */
+static enum store_rc swap_redriven_seqs_for_originals(struct stream *s, struct seqset *seqs)
 {
     for (uint64_t seq = 0, last; seqset_next_run(seqs, seq + 1, &seq, &last);) {
         const struct fact *f = fact_of(s, seq);
@@ -110,7 +110,7 @@ static enum store_rc replace_redriven(struct stream *s, struct seqset *seqs)
         const slice subject = take_bytes(&r, reader_left(&r));
         enum store_rc rc = store_load(s->store, seq, &m);
         if (rc == STORE_OK)
-            rc = dead_copy_rewind_to_non_redriven_msg(
+            rc = dead_copy_find_last_not_redriven(
                 s->store, (struct store_filter){.subjects = &subject, .count = 1}, &m);
         if (rc != STORE_OK && rc != STORE_NOT_FOUND)
             return rc;
@@ -121,9 +121,9 @@ static enum store_rc replace_redriven(struct stream *s, struct seqset *seqs)
     return STORE_OK;
 }
 
-/* A reply must show a single state of the stream, so it cannot wait for a disk read once it has begun. */
-static enum store_rc report_last_messages(struct stream *s, const struct seqset *seqs, store_msg_fn fn,
-                                          void *ctx)
+/* Calls `fn` for each message. It cannot pause for a read midway, as a reply must show one stream state. */
+static enum store_rc load_and_visit_messages(struct stream *s, const struct seqset *seqs, store_msg_fn fn,
+                                             void *ctx)
 {
     struct store_msg m;
     enum store_rc rc = STORE_OK;
@@ -139,19 +139,19 @@ static enum store_rc report_last_messages(struct stream *s, const struct seqset 
     return rc;
 }
 
-enum store_rc last_msgs_without_redriven(struct stream *s, struct store_filter filter, uint64_t min_seq,
-                                         uint64_t max_seq, size_t allowed, store_msg_fn fn, void *ctx,
-                                         uint64_t *total)
+enum store_rc list_last_msgs_skipping_redriven(struct stream *s, struct store_filter filter, uint64_t min_seq,
+                                               uint64_t max_seq, size_t allowed, store_msg_fn fn, void *ctx,
+                                               uint64_t *total)
 {
     struct last_search x = {.stream = s};
     enum store_rc rc =
         s->facts.had_redriven ? store_last_seqs(s->store, filter, max_seq, allowed, note_last, &x) : STORE_OK;
     if (!x.has_copy) {
         rc = store_last_msgs(s->store, filter, min_seq, max_seq, allowed, fn, ctx, total);
-    } else if (rc == STORE_OK && (rc = replace_redriven(s, &x.seqs)) == STORE_OK) {
+    } else if (rc == STORE_OK && (rc = swap_redriven_seqs_for_originals(s, &x.seqs)) == STORE_OK) {
         seqset_remove_below(&x.seqs, min_seq);
         *total = x.seqs.count;
-        rc = report_last_messages(s, &x.seqs, fn, ctx);
+        rc = load_and_visit_messages(s, &x.seqs, fn, ctx);
     }
     seqset_free(&x.seqs);
     return rc;

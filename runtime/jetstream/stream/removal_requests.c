@@ -1,9 +1,9 @@
 /* The API's requests to remove messages: purges, deletes and erases.
  *
- * A lack of descriptors can stop a removal after a part of it is durable, and an error would then be false.
- * So a stream without a log refuses such a request only while it has changed nothing. Otherwise it
- * *postpones* the request: each maintenance repeats it, and the reply follows the attempt that succeeds. A
- * replica needs none of that, because its log repeats the removal. */
+ * A removal can run out of file descriptors when part of it is already durable, so an error reply would
+ * mislead. An unreplicated stream therefore replies with that error only if nothing has changed yet.
+ * Otherwise it *postpones* the request: it retries at each maintenance, and replies after the attempt that
+ * succeeds. A replicated stream needs no such retry, because its Raft log repeats the removal. */
 #include "jetstream/stream/stream_private.h"
 
 #include "base/list.h"
@@ -18,15 +18,15 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-/* A request that has no reply yet. It is the first member of a purge or a deletion. */
+/* A request that has no reply yet. This is the first member of struct purge and of struct deletion. */
 struct removal_request {
     struct removal_request *next, **link;
     struct stream *stream;
     stream_done_fn done;
     void *ctx;
     void (*repeat)(struct removal_request *, int64_t now);
-    /* The stream's last sequence at the first attempt. A rollback lowers it, as later sequences are reused.
-     */
+    /* The request removes no message above this sequence. It is the stream's last sequence at the first
+     * attempt, or lower after a rollback. */
     uint64_t through;
     bool has_begun; /* The request may have changed the store. */
     bool is_postponed;
@@ -46,11 +46,12 @@ static void reply(struct removal_request *r, const struct js_failure *why, uint6
     free(r);
 }
 
-/* Postpones a request that has failed, or replies with the error. */
+/* Replies with the error, or postpones the request if an unreplicated stream has run out of file descriptors
+ * after the removal began. */
 static void fail(struct removal_request *r, const struct js_failure *why, uint64_t count)
 {
     struct stream *s = r->stream;
-    if (!r->has_begun || is_replicated(s) || !js_failure_lacks_descriptors(why)) {
+    if (!r->has_begun || is_replicated(s) || !js_failure_is_fd_shortage(why)) {
         reply(r, why, count);
         return;
     }
@@ -62,7 +63,7 @@ static void fail(struct removal_request *r, const struct js_failure *why, uint64
     stream_wake(s, STREAM_NOW); /* The next turn schedules the maintenance that repeats the request. */
 }
 
-static void reply_to_completed_removal(void *request, const struct js_failure *why, uint64_t count)
+static void on_removal_durable(void *request, const struct js_failure *why, uint64_t count)
 {
     if (why != NULL)
         fail(request, why, count);
@@ -99,11 +100,11 @@ void removals_clamp_to_last_seq(struct stream *s, uint64_t last)
         r->through = r->through < last ? r->through : last;
 }
 
-/* Recovers from an earlier failure, so that its error is not attributed to this attempt. */
+/* Recovers the store from any earlier write failure, so that this attempt does not report the old error. */
 static enum store_rc prepare_removal_attempt(struct removal_request *r, int64_t now)
 {
     struct stream *s = r->stream;
-    const enum store_rc rc = is_replicated(s) ? STORE_OK : store_recover_now(store_local(s->store));
+    const enum store_rc rc = is_replicated(s) ? STORE_OK : store_reload_if_failed(store_local(s->store));
     if (rc != STORE_OK)
         return rc;
     if (!is_replicated(s))
@@ -128,8 +129,8 @@ struct purge {
     struct purge *next;
     struct store_cursor cursor;
     uint64_t asked_below, asked_keep;
-    uint64_t below, keep;   /* the bounds of the present attempt */
-    uint64_t msgs, last;    /* the stream's state when the present attempt began */
+    uint64_t below, keep;   /* the arguments of store_purge_piece in the current attempt */
+    uint64_t msgs, last;    /* the stream's message count and last sequence before the current attempt */
     uint64_t purged_before; /* the messages that earlier attempts have purged */
     uint64_t purged_now;    /* the messages that the last attempt has purged, which a rollback may restore */
     struct purge_list list; /* what the present step has removed */
@@ -191,17 +192,17 @@ static void end_purge_attempt(struct stream *s, struct purge *p, enum store_rc r
     store_abandon(s->store, &p->cursor);
     p->cursor = (struct store_cursor){0};
     if (rc == STORE_OK) {
-        stream_when_durable(s, reply_to_completed_removal, p, p->purged_before + p->purged_now);
+        stream_when_durable(s, on_removal_durable, p, p->purged_before + p->purged_now);
     } else {
         js_fail_text(&why, JS_ERR_STREAM_PURGE_FAILED, "%s", store_rc_text(rc));
-        /* A purge that has begun may have removed any number of messages. */
+        /* Once the purge has begun, the number of removed messages is unknown, which UINT64_MAX reports. */
         fail(&p->request, &why, p->request.has_begun ? UINT64_MAX : 0);
     }
 }
 
-/* Leaves out the removals that a rollback has undone. The store does not identify them, so other removals
- * from the stream in the meantime may be counted too. */
-static void add_last_attempt_to_purged_count(struct purge *p, const struct store_state *st)
+/* Before a purge is retried, adds the previous attempt's removals to its total, except those that a rollback
+ * has undone. The result is an estimate from the stream's message count, which other removals lower too. */
+static void update_purged_count(struct purge *p, const struct store_state *st)
 {
     const int64_t gone = (int64_t)(p->msgs - st->msgs) + (int64_t)(st->last - p->last);
     if (gone > 0)
@@ -209,11 +210,11 @@ static void add_last_attempt_to_purged_count(struct purge *p, const struct store
     p->purged_now = 0;
 }
 
-/* Bounds a repeated purge so that it removes what the first attempt would have, although the stream has
- * stored messages since. The client may have given up by then. */
+/* Limits a retried purge to the messages that the first attempt would have removed. Newer messages must stay,
+ * because the client may have timed out and published again. */
 static enum store_rc exclude_later_messages(struct stream *s, struct purge *p)
 {
-    TURN_EXEMPT(); /* The work is bounded by the messages that arrived while descriptors were short. */
+    TURN_EXEMPT(); /* This needs no time limit: it counts only messages newer than the first attempt. */
     struct store_subject_state later = {0};
     const slice filter = p->filter_len > 0 ? slice_make(p->filter, p->filter_len) : SLICE_LIT(">");
     if (p->keep == 0) {
@@ -233,7 +234,7 @@ static enum store_rc begin_purge_attempt(struct stream *s, struct purge *p, int6
         return rc;
     store_state(s->store, &st);
     if (p->request.is_repeated)
-        add_last_attempt_to_purged_count(p, &st);
+        update_purged_count(p, &st);
     p->msgs = st.msgs;
     p->last = st.last;
     p->below = p->asked_below;
@@ -286,7 +287,7 @@ static void queue_purge(struct removal_request *r, int64_t now)
         stream_wake(s, STREAM_NOW);
 }
 
-void removals_free(struct stream *s)
+void removals_free_requests(struct stream *s)
 {
     for (struct purge *p = s->purges; p != NULL; p = p->next) {
         store_abandon(s->store, &p->cursor);
@@ -361,7 +362,7 @@ enum store_rc remove_one(struct stream *s, uint64_t seq, bool erase, struct js_f
 }
 
 /* Completes a deletion whose earlier attempt may have removed the message without overwriting it. */
-static enum store_rc remove_again(struct stream *s, const struct deletion *d)
+static enum store_rc repeat_deletion(struct stream *s, const struct deletion *d)
 {
     bool removed;
     if (d->seq >
@@ -386,12 +387,12 @@ static void attempt_deletion(struct removal_request *r, int64_t now)
     const uint64_t before = written(s);
     s->on_request++;
     if (rc == STORE_OK)
-        rc = r->is_repeated ? remove_again(s, d) : remove_one(s, d->seq, d->erase, &why, &removed);
+        rc = r->is_repeated ? repeat_deletion(s, d) : remove_one(s, d->seq, d->erase, &why, &removed);
     s->on_request--;
     s->view.removal_mark = written(s);
     r->has_begun |= removed || written(s) != before;
     if (removed || (r->is_repeated && rc == STORE_OK)) {
-        stream_when_durable(s, reply_to_completed_removal, r, 1);
+        stream_when_durable(s, on_removal_durable, r, 1);
         return;
     }
     if (why.error == JS_OK)

@@ -3,11 +3,12 @@
 #include "jetstream/stream/stream_private.h"
 #include "store/tail.h"
 
-/* The most bytes by which the server's headers make a schedule's last message larger than the schedule. */
+/* When a schedule fires for the last time, the message that it produces replaces the schedule's own message.
+ * The headers that the server adds make it at most this many bytes larger. */
 #define SCHEDULE_ALLOWANCE 128
 
-/* Returns the sequence of the stored message that the incoming one replaces, or 0. A message that is in
- * flight or earlier in the batch may have replaced it already. */
+/* Returns the sequence of the stored message that the incoming one replaces, or 0. It is 0 if a message in
+ * flight or earlier in the batch has that subject, and so may have replaced the stored one already. */
 static uint64_t replaced_sequence(const struct incoming *d)
 {
     const struct stream_config *c = &d->s->config;
@@ -23,7 +24,7 @@ static uint64_t replaced_sequence(const struct incoming *d)
                                                                                                    : 0;
 }
 
-bool replacement_adds_no_message(const struct incoming *d)
+bool replacement_keeps_message_count(const struct incoming *d)
 {
     return copy_limits_of(d->entry->copy).replaces || replaced_sequence(d) != 0;
 }
@@ -31,7 +32,7 @@ bool replacement_adds_no_message(const struct incoming *d)
 bool replacement_adds_no_bytes(const struct incoming *d)
 {
     struct store_msg old;
-    if (d->entry == NULL) /* Without an entry, the caller is checking the total of a batch. */
+    if (d->entry == NULL) /* There is no single message: the caller checks a whole batch's size. */
         return false;
     if (copy_limits_of(d->entry->copy).replaces)
         return true;
@@ -44,8 +45,9 @@ bool replacement_adds_no_bytes(const struct incoming *d)
            message_size(kind, old.subject, old.hdr, old.data) + allowance;
 }
 
-/* If a Go server leads, every replica enforces the limits before the removal, to match that leader. */
-bool replacement_must_precede_limits(const struct incoming *d)
+/* Returns true if the message ends a schedule, which is removed before limits are enforced. Under a Go leader
+ * it returns false, because that leader enforces the limits first, and all replicas must agree. */
+bool must_end_schedule_before_limits(const struct incoming *d)
 {
     return d->hdr.len > 0 && d->entry->batch.len == 0 && schedule_ended_by(d).len > 0 &&
            (!is_replicated(d->s) || d->entry->decision.made);

@@ -147,8 +147,8 @@ struct stream_message stream_overload_reply(slice stream, uint8_t text[STREAM_FA
                                    .data = codec_out_slice(&out)};
 }
 
-/* Reports an error in place of a queued reply whose write has failed. A republished message is dropped, but
- * its publisher may wait for it (mqtt/stream/republish.c). */
+/* Sends an error in place of a queued reply whose write has failed. A queued republish is dropped, and the
+ * error goes to its reply subject if it has one (mqtt/stream/republish.c). */
 static void emit_write_failure(struct stream *s, const struct reply_item *it)
 {
     struct js_failure f = {0};

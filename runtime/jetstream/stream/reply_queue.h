@@ -23,7 +23,7 @@ enum reply_kind {
 struct reply_item {
     enum reply_kind kind;
     uint64_t mark;   /* 0: the item depends on no write */
-    bool needs_sync; /* The item waits for an fsync of its mark, also in a store with a sync interval. */
+    bool needs_sync; /* The item waits for an fsync of its writes, even if the store has a sync interval. */
     struct stream_message message; /* for every kind except REPLY_CALLBACK */
     stream_done_fn done;
     void *ctx;
@@ -47,8 +47,8 @@ bool reply_queue_put(struct reply_queue *, const struct reply_item *);
 bool reply_queue_first(const struct reply_queue *, struct reply_item *);
 /* Removes the first item, which must exist. */
 void reply_queue_drop_first(struct reply_queue *);
-/* Sets the error in every item that is not durable yet or waits for an fsync. The PubAcks of the messages up
- * to the store_progress's `kept_seq` stay as they are. */
+/* After a write error, sets that error in every item that is not durable yet or waits for an fsync. The store
+ * keeps the messages up to store_progress.kept_seq, so their PubAcks fail only if they wait for an fsync. */
 void reply_queue_fail(struct reply_queue *, struct store_progress, enum store_rc);
 /* Returns the bytes that the items take. */
 static inline size_t reply_queue_size(const struct reply_queue *w)

@@ -73,7 +73,7 @@ bool republish_to(struct stream *s, slice subject, int64_t now, slice *to)
     if (s->mappings.republish == NULL || !s->leads || !transform_matches(s->mappings.republish, subject))
         return false;
     *to = map(s, s->mappings.republish, subject, &s->copy_subject);
-    /* delivery/api_guard.h later stops, and reports, a republished message that would reach the API. */
+    /* This test allows API subjects, because delivery/api_guard.h blocks and reports a republish to them. */
     if (codec_subject_is_destination(*to) && !js_subject_is_internal(*to)) {
         assert(!s->options.asserts_effects || stream_has_effect(&s->config, EFFECT_PUBLISH, *to));
         return true;
@@ -118,8 +118,8 @@ void headers_of_copy(struct codec_out *out, slice stream, const struct store_msg
     assert(s.len == size);
 }
 
-void republish_live(struct stream *s, slice to, slice reply, const struct store_msg *m, uint64_t last,
-                    uint64_t mark)
+void republish_with_reply_subject(struct stream *s, slice to, slice reply, const struct store_msg *m,
+                                  uint64_t last, uint64_t mark)
 {
     bool headers_only = s->config.republish.headers_only;
     struct codec_out *out = &s->copy_hdr;
@@ -143,5 +143,5 @@ void republish_live(struct stream *s, slice to, slice reply, const struct store_
 
 void republish(struct stream *s, slice to, const struct store_msg *m, uint64_t last, uint64_t mark)
 {
-    republish_live(s, to, SLICE_EMPTY, m, last, mark);
+    republish_with_reply_subject(s, to, SLICE_EMPTY, m, last, mark);
 }

@@ -27,7 +27,7 @@ enum store_rc stream_get(struct stream *s, const struct stream_get_request *r, s
     if (r->start_time != STORE_TIME_NONE)
         rc = store_seq_from_time(s->store, r->start_time, &from);
     if (rc == STORE_OK && r->last_by_subj.len > 0)
-        rc = load_last_without_redriven(s, r->last_by_subj, m);
+        rc = load_last_msg_skipping_redriven(s, r->last_by_subj, m);
     else if (rc == STORE_OK && r->next_by_subj.len > 0)
         rc = store_next(s->store, (struct store_filter){.subjects = &r->next_by_subj, .count = 1}, from, m,
                         NULL);

@@ -19,7 +19,7 @@ struct need {
     const struct stream *stream;
     struct stream_holder *holder; /* NULL: none */
     uint64_t seq;
-    slice addressee; /* the only consumer of a redriven message, or empty */
+    slice addressee; /* for a redriven message, the name of the consumer that gets it; else empty */
     bool consumed;   /* a consumer has settled the message; otherwise only its position is known */
     bool matched, matched_worker;
     /* A matching worker (a consumer that is no mirror or source) cannot have skipped the message at its
@@ -111,7 +111,7 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
     struct need n = {.stream = s,
                      .holder = holder,
                      .seq = seq,
-                     .addressee = redriven_copy_consumer(s, seq),
+                     .addressee = redriven_copy_get_consumer_name(s, seq),
                      .consumed = consumed};
     if (stream_may_lack_consumers(s) || (holder != NULL && holder->needs(holder, seq, subject)))
         return true;
@@ -242,7 +242,7 @@ bool stream_will_remove_acked(struct stream *s, uint64_t seq)
 {
     struct store_msg m = {0};
     if (s->config.retention == RETENTION_LIMITS || !is_replicated(s) || s->consumer_registry.holder != NULL ||
-        facts_get(&s->facts, FACT_LEASED, SLICE_EMPTY) != NULL || source_consumers_are_absent(s))
+        facts_get(&s->facts, FACT_LEASED, SLICE_EMPTY) != NULL || is_source_consumer_missing(s))
         return false;
     enum store_rc rc = store_subject_at(s->store, seq, &m.subject);
     if (rc == STORE_OK && schedule_may_be_needed(s, m.subject, seq))
@@ -345,12 +345,13 @@ static bool defer_early_ack(struct stream *s, uint64_t seq)
 
 /* Returns true if the ack may be a repeated one. A mirror or source starts at the last message that it has
  * copied, to verify it, and acknowledges it again. */
-static bool may_read_again(const struct consumer_config *c, uint64_t seq)
+static bool may_be_repeated_ack(const struct consumer_config *c, uint64_t seq)
 {
     char text[24];
     if (!c->sourcing || c->opt_start_seq != seq)
         return false;
-    /* A consumer that was restarted below its opt_start_seq delivers this message like any other. */
+    /* The ack is no repeat if RESTART_KEY has moved the consumer to another sequence, or if UNREAD_FROM_KEY
+     * says that the mirror or source had not copied this message yet. */
     slice restart = js_metadata_get(&c->metadata, RESTART_KEY);
     snprintf(text, sizeof text, "%" PRIu64, seq);
     return (restart.len == 0 || slice_eq_str(restart, text)) &&
@@ -361,7 +362,7 @@ static bool may_read_again(const struct consumer_config *c, uint64_t seq)
  * positions. */
 void stream_settled_by(struct stream *s, const struct consumer_config *c, uint64_t seq)
 {
-    if (s->config.retention != RETENTION_WORKQUEUE || seq == 0 || !may_read_again(c, seq))
+    if (s->config.retention != RETENTION_WORKQUEUE || seq == 0 || !may_be_repeated_ack(c, seq))
         stream_settled(s, seq);
     else if (s->leads && !defer_early_ack(s, seq))
         retention_sweep(s, seq);
@@ -477,14 +478,14 @@ uint64_t stream_lease_take(struct stream *s)
     return s->consumer_registry.lease_token;
 }
 
-bool stream_lease_holds(const struct stream *s, uint64_t token)
+bool stream_lease_is_valid(const struct stream *s, uint64_t token)
 {
     return token == s->consumer_registry.lease_token;
 }
 
 void stream_lease_release(struct stream *s, uint64_t token)
 {
-    if (stream_lease_holds(s, token) && --s->consumer_registry.leases == 0 && !s->ended)
+    if (stream_lease_is_valid(s, token) && --s->consumer_registry.leases == 0 && !s->ended)
         stream_wake(s, STREAM_NOW);
 }
 
@@ -495,10 +496,10 @@ void retention_end_leases(struct consumer_registry *m)
     m->proposed_leased = LEASED_UNPROPOSED;
 }
 
-/* Returns whether the acknowledged messages that a backup lease keeps could make a limit evict others. The
- * threshold is half of a limit, which leaves room for new messages. With discard new a full stream only
- * refuses publishes, but a per-subject refusal would look to the publisher like a duplicate job. */
-static bool leases_risk_hitting_limits(const struct stream *s)
+/* Returns true if the acknowledged messages that a backup lease keeps could make the stream hit a limit: it
+ * has a per-subject limit, or uses over half of max_msgs or max_bytes. With discard new, only the per-subject
+ * limit counts, because its refusal would tell a publisher that a job on that subject is still queued. */
+static bool may_leased_msgs_exceed_limits(const struct stream *s)
 {
     const struct stream_config *c = &s->config;
     struct store_state st;
@@ -510,8 +511,8 @@ static bool leases_risk_hitting_limits(const struct stream *s)
                                                 (c->max_bytes > 0 && st.bytes > (uint64_t)c->max_bytes / 2)));
 }
 
-/* Tells the replicas whether there are backup leases. A consumer's leader on any of them would otherwise
- * withhold the confirmation of an ack until the message is removed. */
+/* Tells the replicas whether a backup's lease is postponing removals. Without that, a consumer's leader on
+ * another replica would not confirm an ack until the lease had ended and the message was removed. */
 static void replicate_backup_lease_state(struct stream *s)
 {
     struct consumer_registry *m = &s->consumer_registry;
@@ -542,7 +543,7 @@ bool retention_step(struct stream *s)
         cancel_removals(&s->consumer_registry);
         return false;
     }
-    if (s->consumer_registry.leases > 0 && leases_risk_hitting_limits(s))
+    if (s->consumer_registry.leases > 0 && may_leased_msgs_exceed_limits(s))
         retention_end_leases(&s->consumer_registry);
     replicate_backup_lease_state(s);
     if (s->consumer_registry.leases > 0)
@@ -552,8 +553,9 @@ bool retention_step(struct stream *s)
         return false;
     absent_note_workers(s);
     absent_note_assignments(s);
-    /* Acks stay queued while a mirror or source is awaited, because a later sweep may miss them. */
-    if (source_consumers_are_awaited(s))
+    /* Keep the acks queued while a mirror or source has yet to create its consumer. Without them, a later
+     * scan would know only the consumers' positions, and might leave acknowledged messages behind. */
+    if (must_keep_msgs_for_absent_sources(s))
         return false;
     bool more = settle(s);
     sweep_early_acks(s);

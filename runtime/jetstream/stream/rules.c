@@ -119,9 +119,9 @@ enum verdict rule_expected_subject_seq(struct incoming *d)
     enum store_rc rc = d->s->tier != NULL ? tiering_last_seq_of_subject(d->s, subject, true, &last)
                                           : stream_last_of(d->s, subject, &last);
     if (rc == STORE_OK && last != want &&
-        redriven_copy_consumer(d->s, last).len > 0) { /* Direct gets omit redriven copies. */
+        redriven_copy_get_consumer_name(d->s, last).len > 0) { /* The client cannot see redriven messages. */
         struct store_msg m;
-        rc = load_last_without_redriven(d->s, subject, &m);
+        rc = load_last_msg_skipping_redriven(d->s, subject, &m);
         last = rc == STORE_OK ? m.seq : 0;
         rc = rc == STORE_NOT_FOUND ? STORE_OK : rc;
     }
@@ -180,7 +180,7 @@ enum verdict rule_duplicate(struct incoming *d)
     slice id = header_value(&d->headers, HEADER_MSG_ID);
     if (id.len == 0 || s->config.has_mirror || !keeps_id(s, d->hdr))
         return VERDICT_PASS;
-    /* With no duplicate window only the leader checks IDs, because a leading Go server stores retries. */
+    /* Without a duplicate window, replicas accept a repeated message ID, because a Go leader does so too. */
     if (s->config.duplicate_window == 0 && d->admitted && is_replicated(s) &&
         dead_copy_addressee(d->hdr).len == 0)
         return VERDICT_PASS;
@@ -290,7 +290,7 @@ static bool replaces_in_memory(const struct incoming *d)
     if (c->storage != STORE_MEMORY)
         return false;
     store_state(d->s->store, &st);
-    /* A memory store fails only for a subject without messages. */
+    /* This fails only if the subject has no messages, and `on` then stays zero. */
     (void)store_subject_state(d->s->store, d->subject, &on);
     enum rollup rollup = stream_allows_rollups(c) ? rollup_requested(d) : ROLLUP_NONE;
     if ((rollup == ROLLUP_ALL && st.msgs > 0) || (rollup == ROLLUP_SUBJECT && on.msgs > 0) ||
@@ -310,7 +310,8 @@ static bool is_new_subject_in_file_store(const struct incoming *d)
     return rc == STORE_NOT_FOUND || (rc == STORE_OK && on.msgs == 0);
 }
 
-/* The memory budget learns index sizes only periodically, so the stream also estimates its own index. */
+/* The memory budget learns the sizes of subject indexes only at the periodic upkeep, so this also estimates
+ * the current size of the stream's index. */
 static bool has_memory_for_subject_index(const struct incoming *d)
 {
     const struct memory_budget *b = d->s->options.memory;
@@ -318,7 +319,7 @@ static bool has_memory_for_subject_index(const struct incoming *d)
     if (memory_budget_pressure(b) < MEMORY_FULL)
         return true;
     store_state(d->s->store, &st);
-    return memory_budget_admits_subject(b) &&
+    return memory_budget_admits_new_subject(b) &&
            (st.num_subjects * d->subject.len < (uint64_t)b->limit / 32 || memory_budget_admits(b, 0));
 }
 

@@ -104,8 +104,9 @@ static bool find_cron_match_before_midnight(const struct cron *c, int64_t local,
     return second >= 0;
 }
 
-/* Returns the local time after the latest one that the zone's clocks have shown before `at`. */
-static int64_t first_unrepeated_local_time(const struct schedule_zone *z, int64_t at)
+/* Returns the local time at `at`, except around a clock change: right after the clocks have gone forward it
+ * is the first skipped time, and while they repeat an interval it is the end of that interval. */
+static int64_t find_first_unreached_local_time(const struct schedule_zone *z, int64_t at)
 {
     int64_t last = at - 1, local = last + ahead(z, last);
     int32_t earlier = ahead(z, last - DAY);
@@ -117,20 +118,20 @@ static int64_t first_unrepeated_local_time(const struct schedule_zone *z, int64_
 }
 
 /* Finds the first second after `after` at which the pattern fires. Each step covers the rest of one local
- * day, or the time up to a transition.
+ * day, or the time up to a daylight saving transition.
  *
- * A pattern that names its hours fires once for each local time: at the transition if daylight saving skips
- * that time, and only the first time if it repeats it. A pattern for every hour follows the clocks, and so
- * keeps its interval. */
+ * A pattern with specific hours fires once for each matching local time. If a transition skips that time, it
+ * fires at the transition. If the time occurs twice, it fires at the first. A pattern that matches every hour
+ * follows the wall clock, and so keeps its interval. */
 static bool next_match(const struct cron *c, const struct schedule_zone *z, int64_t after, int64_t *due)
 {
     const uint64_t every_hour = (UINT64_C(1) << 24) - 1;
     const bool names_hours = (c->hour & every_hour) != every_hour;
     for (int64_t from = after + 1; from - after <= DAY * 366 * (YEARS_MAX + 1);) {
         int32_t offset = ahead(z, from);
-        int64_t local = names_hours ? first_unrepeated_local_time(z, from) : from + offset;
+        int64_t local = names_hours ? find_first_unreached_local_time(z, from) : from + offset;
         bool matches = find_cron_match_before_midnight(c, local, &local);
-        while (!matches && local <= from + offset) /* The skipped time crosses midnight. */
+        while (!matches && local <= from + offset) /* A transition has skipped past midnight. */
             matches = find_cron_match_before_midnight(c, local, &local);
         int64_t to = local - offset > from ? local - offset : from;
         if (ahead(z, to) != offset) {

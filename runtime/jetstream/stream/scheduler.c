@@ -369,7 +369,7 @@ bool schedules_write(const struct stream *s, struct byte_buf *out)
     return true;
 }
 
-/* Starts a scan of the messages that the table does not cover yet, with a new table if necessary. */
+/* Starts a scan of the messages that the schedule table does not cover yet. Creates a missing table. */
 static void begin_scan(struct stream *s)
 {
     struct store_state st;
@@ -449,7 +449,7 @@ static void write_headers(struct codec_out *out, const struct store_msg *schedul
     uint8_t text[64];
     headers_read(&h, schedule->hdr);
     out->len = 0;
-    /* A sampled message loses its publisher's stamp, as that publisher did not choose the new subject. */
+    /* A message copied from the Nats-Schedule-Source subject gets another subject, and so loses its stamp. */
     copy_headers(out, from->hdr, from->seq == schedule->seq);
     add(out, HEADER_SCHEDULER, schedule->subject);
     add(out, HEADER_SCHEDULE_NEXT, next == STORE_TIME_NONE ? SLICE_LIT("purge") : time_text(text, next));

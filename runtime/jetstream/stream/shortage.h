@@ -1,4 +1,4 @@
-/* shortage.h: recognizes a failure for lack of file descriptors, which passes when connections close. */
+/* shortage.h: recognizes a failure for lack of file descriptors, which ends when connections close. */
 #ifndef JETSTREAM_STREAM_SHORTAGE_H
 #define JETSTREAM_STREAM_SHORTAGE_H
 
@@ -6,7 +6,7 @@
 
 #include <errno.h>
 
-static inline bool js_failure_lacks_descriptors(const struct js_failure *f)
+static inline bool js_failure_is_fd_shortage(const struct js_failure *f)
 {
     return strstr(f->text, store_rc_text(STORE_ERRNO + EMFILE)) != NULL ||
            strstr(f->text, store_rc_text(STORE_ERRNO + ENFILE)) != NULL;

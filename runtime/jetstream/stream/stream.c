@@ -110,7 +110,7 @@ struct store_hooks stream_own_hooks(struct stream *s)
                                 .log = on_log,
                                 .ready = on_ready,
                                 .expired = on_expired,
-                                .spared_from = jobs_first_kept_from_expiry};
+                                .spared_from = jobs_first_seq_to_keep};
 }
 
 static void on_local_changed(void *ctx, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
@@ -169,7 +169,8 @@ static enum long_step chore_step(struct long_task *task, size_t budget, int64_t 
 static void make_chores(struct stream *s)
 {
     static bool (*const steps[CHORES])(struct stream *, size_t, int64_t) = {
-        bulk_removal_step, expire, jobs_overdue_scan_step, schedules_fire, policy_change_step, purge_step};
+        bulk_removal_step,  expire,    jobs_continue_overdue_scan, schedules_fire,
+        policy_change_step, purge_step};
     for (size_t i = 0; i < CHORES; i++)
         s->chores[i] = (struct chore){.task.step = chore_step, .stream = s, .step = steps[i]};
 }
@@ -283,7 +284,7 @@ struct store *stream_end(struct stream *s)
 {
     struct store *store = s->store;
     s->ended = true;
-    removals_free(s);
+    removals_free_requests(s);
     bulk_removal_end(s);
     long_work_cancel(&s->work);
     return store;
@@ -416,7 +417,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
     if (!s->rewound)
         s->view.lost_from = 0;
     /* No message was visible while the store was not loaded, and the consumers run before the next turn. */
-    s->view.visible = s->ready && !jobs_is_initial_expiry_pending(s, now) ? stream_visible(s) : 0;
+    s->view.visible = s->ready && !jobs_must_expire_after_open(s, now) ? stream_visible(s) : 0;
     store_finish_tail(store_local(s->store));
     return !s->rewound;
 }
@@ -450,29 +451,29 @@ enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
 
 /* Returns the current time for the expiry of message IDs. IDs have the leader's timestamps, so a replica uses
  * the latest such timestamp until a quorum has confirmed the replica's clock. */
-static int64_t clock_for_msg_id_expiry(struct stream *s, int64_t wall)
+static int64_t current_time_for_msg_id_expiry(struct stream *s, int64_t wall)
 {
     s->clock_confirmed = s->clock_confirmed || !is_replicated(s) || stream_may_expire(s);
     return s->clock_confirmed || stream_last_time(s) > wall ? wall : stream_last_time(s);
 }
 
-/* Counts the oldest IDs that may be dropped, in a stream that keeps IDs beyond its duplicate window. Each
- * stays for one more window after later IDs have displaced it, and after a restart. In that time MQTT records
- * which QoS 2 messages still await a PUBREL (mqtt/upkeep/releases.c). */
+/* Returns how many of the oldest message IDs $MQTT_msgs may drop. It always keeps the newest lasting_ids. An
+ * ID that leaves that set stays for one more duplicate window, and so do all IDs after a restart. That gives
+ * MQTT time to record which QoS 2 messages still await a PUBREL (mqtt/upkeep/releases.c). */
 static size_t count_droppable_msg_ids(struct stream *s, size_t most, int64_t time)
 {
     if (s->keeps_ids_since == 0 || s->keeps_ids_since > time)
         s->keeps_ids_since = time;
     if (time - s->keeps_ids_since < id_window(s))
         return 0;
-    while (most > 0 && time - msg_ids_time_at(&s->ids, lasting_ids(s) + most - 1) < id_window(s))
+    while (most > 0 && time - msg_ids_timestamp_at_index(&s->ids, lasting_ids(s) + most - 1) < id_window(s))
         most /= 2;
     return most;
 }
 
 static void expire_msg_ids(struct stream *s, int64_t wall)
 {
-    int64_t time = s->ids.count > 0 ? clock_for_msg_id_expiry(s, wall) : wall;
+    int64_t time = s->ids.count > 0 ? current_time_for_msg_id_expiry(s, wall) : wall;
     size_t lasting = lasting_ids(s), excess = s->ids.count > lasting ? s->ids.count - lasting : 0;
     if (excess == 0) /* A rollback may have removed the ID for which `forget_at` was set. */
         s->forget_at = STORE_TIME_NONE;
@@ -518,7 +519,7 @@ bool stream_sync(struct stream *s)
     return store_is_synced(s->store, s->sync.mark);
 }
 
-bool stream_block_until_removals_durable(struct stream *s, int64_t now)
+bool stream_sync_removals_blocking(struct stream *s, int64_t now)
 {
     if (is_replicated(s) || s->view.removal_mark == 0)
         return true;
@@ -545,9 +546,8 @@ void stream_log_may_end(struct stream *s, bool may)
     s->log_may_end = may;
 }
 
-/* Runs the store's maintenance: every second while the store changes, at doubling intervals while it has
- * work left, and otherwise only at its deadlines. The owner maintains each store at least once a minute too.
- */
+/* Runs the store's maintenance: every second while the store changes, at doubling intervals while it has work
+ * left, and otherwise only at its deadlines. The stream's owner also runs it at least once a minute. */
 static void maintain(struct stream *s, int64_t now)
 {
     struct store_progress p;
@@ -613,7 +613,8 @@ void stream_set_wall_offset(struct stream *s, int64_t offset, int64_t now)
 {
     if (s->ids.count > 0 && offset != s->view.wall_offset)
         history_log_invalidate(s);
-    /* A replica whose clock no quorum has confirmed keeps its IDs' timestamps, which are the leader's. */
+    /* When the wall clock steps, the times of the message IDs move with it. A replica's IDs have the leader's
+     * times, so they move only if a quorum had confirmed this server's clock before the step. */
     bool is_step = s->clock_confirmed || !is_replicated(s);
     msg_ids_shift(&s->ids, is_step ? offset - s->view.wall_offset : 0, now + offset);
     s->view.wall_offset = offset;
@@ -649,7 +650,7 @@ void stream_turn(struct stream *s, int64_t now)
     expire_msg_ids(s, stream_wall(s, now));
     atomic_batches_expire(s, now);
     fast_batches_expire(s, now);
-    jobs_turn(s, now);
+    jobs_run_initial_expiry(s, now);
     more |= run_long_work(s, now);
     more |= retention_step(s);
     int64_t future_at = expire_future_dated_messages(s, now);

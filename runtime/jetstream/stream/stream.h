@@ -90,7 +90,7 @@ struct stream_sink {
     void (*upkeep)(void *ctx);
     /* Returns false while the wall clock cannot be trusted to expire messages. May be NULL. */
     bool (*may_expire)(void *ctx);
-    /* Returns whether the consumers that the stream had when it was opened have joined. NULL means yes. */
+    /* Returns whether all consumers that existed at the open have registered. NULL means yes. */
     bool (*knows_consumers)(void *ctx);
     /* Reports the outcome of a traced message. `trace` is the value of stream_publish.trace. */
     void (*trace)(void *ctx, void *trace, const struct stream_trace_event *);
@@ -230,7 +230,7 @@ struct stream_options {
     slice account;        /* the account's name */
     slice account_hash;   /* for consumer_stream.account_hash */
     bool ack_v2;          /* for consumer_stream.ack_v2 */
-    bool asserts_effects; /* The stream asserts it does only what config/effects.h lists. For simulations. */
+    bool asserts_effects; /* For simulations: assert that all effects are listed in config/effects.h. */
     /* The server's max_payload, which bounds a rewritten counter message. 0 or less means no limit. */
     int64_t max_payload;
     const struct memory_budget *memory; /* The server's memory budget, or NULL. */

@@ -91,14 +91,14 @@ struct history_state {
     /* The sequence of the last message with notes in the newest file, or 0. `noted_ts` is its timestamp. */
     uint64_t noted_seq;
     int64_t noted_ts;
-    /* The range of sequences in which messages have been erased since the history was last rewritten, or
-     * zeros. The history is rewritten once the durable watermark reaches `erased_mark`. */
+    /* The range of sequences with erased messages whose IDs or subjects the history may still hold, or zeros.
+     * The history is rewritten without them once write position `erased_mark` is durable. */
     uint64_t erased_first, erased_last, erased_mark;
     bool has_snapshot_ids;
-    bool gained_sources; /* see stream_gained_sources */
-    bool is_first_run;   /* see stream_mark_created_in_this_server_run */
-    bool has_noted_run;  /* The next message need not record the server run (runs.h). */
-    /* The history has held more than server runs, and so may contain a message's ID or subject. */
+    bool gained_sources; /* An update has given the stream its first sources since it was opened. */
+    bool is_first_run;   /* This run created the stream, so FACT_RUNS need not list it (runs.h). */
+    bool has_noted_run;  /* This server run is recorded already (runs.h), or needs no record. */
+    /* The history has recorded a fact that can contain an erased message's ID or subject. */
     bool has_noted_text;
     struct byte_buf note;
 };
@@ -173,7 +173,7 @@ struct stream {
     struct bulk_removal *removal;             /* bulk_removal.h; or NULL */
     struct purge *purges;                     /* running and queued purges, oldest first */
     struct removal_request *removal_requests; /* all purges and deletes that have no reply yet */
-    size_t postponed_removals;                /* how many of those wait for file descriptors */
+    size_t postponed_removals;                /* how many removal requests wait for file descriptors */
     bool purging;        /* a purge step is running: its removals are reported together */
     unsigned on_request; /* not 0 while a delete or a rollup removes messages, and no limit does */
     struct fetcher *fetchers;
@@ -185,7 +185,7 @@ struct stream {
     int64_t expire_at;
     struct byte_buf expired; /* expired messages that may need delete markers */
     int64_t forget_at;       /* when message ids expire next */
-    int64_t keeps_ids_since; /* When the stream first exceeded its limit of long-lived IDs, or 0. */
+    int64_t keeps_ids_since; /* When the count of message IDs first exceeded lasting_ids(), or 0. */
     /* The earliest time at which the leader may step down again for lack of disk space. */
     int64_t may_step_down_at;
     bool replicas_full; /* backpressure.h */
@@ -202,8 +202,8 @@ struct stream {
     uint64_t mapped;        /* subjects transformed so far */
     int64_t warn_of_age_at; /* The earliest time for the next warning that max_age will end a schedule. */
     int64_t future_at;      /* The earliest time of the next search for future-dated messages. */
-    bool clock_confirmed;   /* A quorum has agreed with the clock since the stream was opened. */
-    int64_t warn_full_at;   /* The next warning that a delete marker found no room waits until then. */
+    bool clock_confirmed;   /* A quorum has confirmed this server's clock since the stream was opened. */
+    int64_t warn_full_at;   /* The earliest time for the next warning that a delete marker found no room. */
     struct misses misses;
     int64_t warn_again; /* The earliest time for the next warning about republishing, loops or schedules. */
 
@@ -230,7 +230,7 @@ uint64_t reply_mark(const struct stream *);
 void reply_to_publisher(struct stream *, slice reply, slice payload, uint64_t mark);
 /* Sends a republished message once `mark` is durable. */
 void reply_republish(struct stream *, const struct stream_message *, uint64_t mark);
-/* Sends the PubAck of the message `seq` once that is durable, also if a later write fails. */
+/* Sends the PubAck once message `seq` is durable. The failure of a later write does not affect it. */
 void send_puback_when_durable(struct stream *, slice reply, slice payload, uint64_t seq);
 /* Sends a PubAck with an error, like reply_to_publisher. */
 void reply_error(struct stream *, slice reply, const struct js_failure *, uint64_t mark);
@@ -293,8 +293,8 @@ bool incoming_remove_header(struct incoming *, enum header);
 
 /* ---- rules.c ---- */
 
-/* Returns how long the stream keeps message ids, and whether it keeps that of a message with these headers.
- * A stream with sources may have no duplicate window, and then keeps no ids of copied messages. */
+/* id_window returns how long the stream keeps message IDs, and keeps_id whether it keeps this message's ID. A
+ * stream with sources and no duplicate window keeps the IDs of publishes, but not of copied messages. */
 int64_t id_window(const struct stream *);
 bool keeps_id(const struct stream *, slice hdr);
 /* Returns how many of its newest ids the stream keeps beyond the duplicate window. MQTT's stream needs them
@@ -349,8 +349,8 @@ enum verdict stream_admit_with(struct incoming *, struct inflight *batch);
 /* Checks that the server has room, and the account has room for `bytes` beside what is proposed and not yet
  * applied. Reserves nothing. */
 enum verdict admit_quota(struct incoming *, uint64_t bytes);
-/* Reserves bytes in the account's quota, or in its overdraft for a dead letter that may use it. The writes
- * of mqtt/stream/drain.c may exceed the quota. */
+/* Reserves bytes in the account's quota. A dead letter may be allowed to use the account's overdraft, and the
+ * writes of mqtt/stream/drain.c may exceed the quota. */
 enum js_error quota_reserve(const struct incoming *, int64_t bytes);
 /* Runs the checks that precede admission or batching: sealed stream, quota and message size. */
 enum verdict batch_check_first(struct incoming *);
@@ -402,8 +402,8 @@ void fast_lost(const struct incoming *);
 void fast_batches_lead(struct stream *, int64_t now);
 void fast_batches_expire(struct stream *, int64_t now);
 void fast_batches_drop(struct stream *);
-/* Fails each fast batch whose latest message has a reply_mark of `from` or later, unless that message is at
- * or below `kept_seq` and so survives the rollback. The batch's next message then gets the error. */
+/* Fails the fast batches that lose messages in a rollback of the store's writes from position `from` on.
+ * Messages up to `kept_seq` survive the rollback. A failed batch's next message gets the error. */
 void fast_batches_fail(struct stream *, uint64_t from, uint64_t kept_seq, enum store_rc);
 
 /* ---- publish.c ---- */
@@ -469,8 +469,9 @@ void on_expired(void *ctx, const struct store_msg *, enum store_expire_why, bool
 /* Expires the stream's first messages if their timestamps are in the future, and a later message is older
  * than max_age. Returns when to call this again, or STORE_TIME_NONE. */
 int64_t expire_future_dated_messages(struct stream *, int64_t now);
-/* Removes the messages that on_expired has queued. Their subjects may have older messages that must stay. */
-void expiry_remove_queued_keeping_older(struct stream *, int64_t now);
+/* Removes the messages that on_expired has queued. Older messages on the same subjects stay, because they may
+ * be waiting for their dead letters (jobs.h). */
+void expiry_remove_queued_messages(struct stream *, int64_t now);
 /* Takes one step of expiry. Returns true if more messages are due. */
 bool expire(struct stream *, size_t budget, int64_t now);
 /* Advances `expire_at` for a message that was just stored. */
@@ -507,9 +508,10 @@ bool republish_to(struct stream *, slice subject, int64_t now, slice *to);
 /* Republishes the message to `to` once `mark` is durable. `last` is the previous sequence on the subject, or
  * 0. */
 void republish(struct stream *, slice to, const struct store_msg *, uint64_t last, uint64_t mark);
-/* Republishes the stored message to `to`, with a reply subject that only the sink sees. */
-void republish_live(struct stream *, slice to, slice reply, const struct store_msg *, uint64_t last,
-                    uint64_t mark);
+/* Like republish, but passes a reply subject to the sink's `republish`. That subject tells the sink that a
+ * stored MQTT copy follows (mqtt/stream/republish.c). */
+void republish_with_reply_subject(struct stream *, slice to, slice reply, const struct store_msg *,
+                                  uint64_t last, uint64_t mark);
 /* Appends the message's headers and those that a republish or a direct get adds (Nats-Stream, Nats-Subject,
  * Nats-Sequence, Nats-Time-Stamp), without the final empty line. */
 void headers_of_copy(struct codec_out *, slice stream, const struct store_msg *);
@@ -545,18 +547,18 @@ void tiering_updated(struct stream *);
 int64_t tiering_turn(struct stream *, int64_t now);
 /* Returns the result of a request's read, with STORE_UNAVAILABLE if the request should wait no longer. */
 enum store_rc tiering_result(const struct stream *, enum store_rc);
-/* These work like the functions of tier/tier.h, and do nothing for a stream without a tier. */
+/* These pass the call on to the stream's tier (tier/tier.h), and do nothing if it has none. */
 enum store_rc tiering_roll_back(struct stream *);
 void tiering_step_down(struct stream *);
-uint64_t tiering_count_subjects_not_in_state(const struct stream *);
-/* These also work like the functions of tier/tier.h, but the stream must have a tier. */
+uint64_t tiering_subjects_not_in_store_state(const struct stream *);
+/* These pass the call on to the stream's tier (tier/tier.h). The stream must have one. */
 void tiering_on_local_store_changed(struct stream *, int64_t msgs, int64_t bytes, uint64_t seq,
                                     slice subject);
 void tiering_on_local_store_progress(struct stream *, enum store_rc);
 enum store_rc tiering_last_seq_of_subject(struct stream *, slice subject, bool may_wait, uint64_t *last);
 bool tiering_has_saved_rollup(const struct stream *, uint64_t seq);
 bool tiering_is_recovering(const struct stream *);
-bool tiering_awaits_recovery_takeover(const struct stream *);
+bool tiering_is_recovery_unfinished(const struct stream *);
 /* Writes the member midge_tier of a stream's state, if it has one. */
 void tiering_write(struct stream *, struct codec_json_writer *);
 
@@ -570,7 +572,7 @@ bool purge_step(struct stream *, size_t budget, int64_t now);
 void removals_retry_postponed(struct stream *, int64_t now);
 /* After a rollback, keeps postponed requests from removing new messages that reuse sequences after `last`. */
 void removals_clamp_to_last_seq(struct stream *, uint64_t last);
-void removals_free(struct stream *);
+void removals_free_requests(struct stream *);
 
 /* ---- bulk_removal.c ---- */
 
@@ -630,7 +632,7 @@ void history_undo(struct stream *, uint64_t last);
 void history_turn(struct stream *);
 /* Takes the ID and the subject of a message that has just been erased out of the history. */
 void history_forget_erased_message(struct stream *, uint64_t seq);
-/* Returns whether `id` is the last message ID `last`, of which an erase may have left only a digest. */
+/* Returns whether `id` equals the last message ID `last`, which an erase may have turned into a digest. */
 bool history_matches_last_msg_id(slice last, slice id);
 struct batch_range {
     uint64_t first, last;

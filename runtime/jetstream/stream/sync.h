@@ -10,9 +10,9 @@
 /* Returns true once all messages, and all changes from before the first call, would survive a power cut.
  * Otherwise repeat the call in or after the stream's next turn. */
 bool stream_sync(struct stream *);
-/* Blocks until each purge and delete of an unreplicated stream is durable or rolled back. They seldom are
- * still pending. Returns false if the rollback has failed. */
-bool stream_block_until_removals_durable(struct stream *, int64_t now);
+/* Blocks until every purge and delete of an unreplicated stream is durable or rolled back, which rarely needs
+ * a wait. Returns false if the rollback has failed. */
+bool stream_sync_removals_blocking(struct stream *, int64_t now);
 /* Returns true while the sync that stream_sync has started waits for the disk. */
 bool stream_awaits_sync(const struct stream *);
 

@@ -162,14 +162,14 @@ int64_t tiering_turn(struct stream *s, int64_t now)
     return due == INT64_MAX ? STORE_TIME_NONE : due;
 }
 
-void stream_tier_flush(struct stream *s)
+void stream_tier_upload_now(struct stream *s)
 {
-    tier_flush(stream_tier(s));
+    tier_upload_now(stream_tier(s));
 }
 
-void stream_tier_watch_disk(struct stream *s)
+void stream_tier_wake_if_disk_full(struct stream *s)
 {
-    tier_watch_disk(stream_tier(s));
+    tier_wake_if_disk_full(stream_tier(s));
 }
 
 /* ---- messages ---- */
@@ -178,7 +178,7 @@ void stream_tier_watch_disk(struct stream *s)
  * give up either this message or the newer ones in the tier. */
 enum verdict refuse_if_store_is_behind_tier(struct incoming *d)
 {
-    enum store_rc rc = d->s->tier != NULL ? tier_check_publish_admission(d->s->tier) : STORE_OK;
+    enum store_rc rc = d->s->tier != NULL ? tier_check_may_publish(d->s->tier) : STORE_OK;
     if (rc == STORE_AGAIN)
         return VERDICT_LATER;
     return rc == STORE_OK ? VERDICT_PASS
@@ -216,7 +216,7 @@ bool tiering_is_recovering(const struct stream *s)
     return tier_store_is_recovering(s->store);
 }
 
-bool tiering_awaits_recovery_takeover(const struct stream *s)
+bool tiering_is_recovery_unfinished(const struct stream *s)
 {
     return tier_is_borrowed(s->tier);
 }
@@ -314,7 +314,7 @@ uint64_t stream_tier_first_local(const struct stream *s)
 
 /* ---- monitoring ---- */
 
-uint64_t tiering_count_subjects_not_in_state(const struct stream *s)
+uint64_t tiering_subjects_not_in_store_state(const struct stream *s)
 {
     return s->tier != NULL ? tier_folded_subjects(s->tier) : 0;
 }

@@ -1,9 +1,9 @@
 /* tiering.h: connects a stream to its tier (tier/tier.h).
  *
  * A stream gets a tier when its configuration, its directory or its Raft log first calls for one, and keeps
- * it until it is closed. stream_store returns the tier's store from then on. For other streams these
- * functions do nothing. No other file of the engine or the node calls a stream's tier. What the tiers of a
- * server share is in tier/service.h.
+ * it until it is closed. stream_store returns the tier's store from then on. For a stream without a tier
+ * these functions do nothing. The engine and the node reach a tier only through them. The state that all
+ * tiers share is in tier/service.h.
  *
  * Owner thread: the stream's. */
 #ifndef JETSTREAM_STREAM_TIERING_H
@@ -24,11 +24,11 @@ struct tier *stream_tier(const struct stream *);
 /* Returns NULL, or a description of the tier's current problem that completes a sentence about the stream. */
 const char *stream_tier_trouble(const struct stream *);
 
-/* Returns whether the stream has a tier whose downloads are worth waiting for. The stream may be NULL. */
+/* Returns whether the stream has a tier that is not stalled (tier_is_stalled). The stream may be NULL. */
 bool stream_tier_can_download(const struct stream *);
 /* These work like the functions of tier/ with the same names. The stream may be NULL. */
-void stream_tier_flush(struct stream *);
-void stream_tier_watch_disk(struct stream *);
+void stream_tier_upload_now(struct stream *);
+void stream_tier_wake_if_disk_full(struct stream *);
 void stream_tier_set_members(struct stream *, const uint64_t *ids, size_t count);
 
 /* These return true if a client's purge or delete can be proposed or carried out now. stream_prepare_purge
@@ -37,7 +37,7 @@ void stream_tier_set_members(struct stream *, const uint64_t *ids, size_t count)
 bool stream_prepare_purge(struct stream *, slice filter, uint64_t *below, uint64_t *keep,
                           stream_done_fn again, void *ctx);
 bool stream_prepare_remove(struct stream *, uint64_t seq, stream_done_fn again, void *ctx);
-/* Returns true if the stream's counts are exact. While a tier recounts, arranges a call of `again`. */
+/* Returns true if the stream's counts are exact. Otherwise its tier is recounting: `again` runs later. */
 bool stream_await_exact_counts(struct stream *, stream_done_fn again, void *ctx);
 
 /* For a replica: as the functions of tier.h with the same names. */

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-void unmatched_remember_subject(struct unmatched_jobs *u, slice subject)
+void unmatched_add_unconsumed_subject(struct unmatched_jobs *u, slice subject)
 {
     if (u->count == UNMATCHED_SUBJECTS || subject.len > UNMATCHED_SUBJECT_MAX)
         return;
@@ -42,11 +42,11 @@ void unmatched_check_oldest_message(struct stream *s)
     u->checked_seq = st.first;
     u->checked_filters = filters;
     if (!registry_has_interest(m, subject))
-        unmatched_remember_subject(u, subject);
+        unmatched_add_unconsumed_subject(u, subject);
 }
 
-/* Forgets the subjects that now have a consumer or no messages. `jobs` gets the others' message counts. */
-static void prune_subjects_and_count_messages(struct stream *s, uint64_t jobs[UNMATCHED_SUBJECTS])
+/* Forgets the subjects that now have a consumer or no messages. Fills `jobs` with the counts of the rest. */
+static void recheck_subjects_without_consumer(struct stream *s, uint64_t jobs[UNMATCHED_SUBJECTS])
 {
     struct unmatched_jobs *u = &s->consumer_registry.unmatched;
     size_t kept = 0;
@@ -71,10 +71,10 @@ void stream_each_subject_without_consumer(struct stream *s,
     uint64_t jobs[UNMATCHED_SUBJECTS];
     if (s->config.retention != RETENTION_WORKQUEUE || stream_has_unopened(s))
         return;
-    if (u->count == UNMATCHED_SUBJECTS) /* Pruning may make room for the oldest message's subject. */
-        prune_subjects_and_count_messages(s, jobs);
+    if (u->count == UNMATCHED_SUBJECTS) /* If the list is full, drop obsolete subjects to make room. */
+        recheck_subjects_without_consumer(s, jobs);
     unmatched_check_oldest_message(s);
-    prune_subjects_and_count_messages(s, jobs);
+    recheck_subjects_without_consumer(s, jobs);
     for (size_t i = 0; i < u->count; i++)
         fn(ctx, slice_str(u->subjects[i]), jobs[i]);
 }

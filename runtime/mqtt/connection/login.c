@@ -196,7 +196,7 @@ static void retry_login(struct mqtt_session *s, mqtt_step *from)
     mqtt_session_after(s, NS_PER_SECOND / 100 * (LOGIN_TRIES - s->tries), from);
 }
 
-/* A record left under an earlier domain would revive the session after its end, so it is deleted. */
+/* The login has deleted the session's record of an earlier domain, which could revive the session later. */
 static void on_former_record_deleted(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];
@@ -234,7 +234,7 @@ static void save_record(struct mqtt_session *s)
     const struct mqtt *m = mqtt_of(s->client);
     int64_t now = mqtt_wall_ns(m->host);
     if (m->will != NULL &&
-        mqtt_response_topic_check_awaits_peer(s->client, m->will->subject, m->will->properties)) {
+        mqtt_is_response_topic_check_pending(s->client, m->will->subject, m->will->properties)) {
         mqtt_session_after(s, MQTT_VERDICT_POLL, save_record);
         return;
     }
@@ -294,12 +294,12 @@ static void resume_or_discard_session(struct mqtt_session *s)
     }
     s->took_over |= s->will != NULL;
     if (mqtt_will_needs_remote_login_check(s))
-        mqtt_will_request_remote_login_check(s);
+        mqtt_request_will_login_check(s);
     mqtt_session_then(s, save_record);
 }
 
-/* Returns false if the response has no record, or one that the client may not take, which fails the login. */
-static bool may_client_resume_session_record(struct mqtt_session *s, struct mqtt_js_response *answer)
+/* Returns true if a record exists and the client may take it over. Fails the login on an error or refusal. */
+static bool may_take_over_session(struct mqtt_session *s, struct mqtt_js_response *answer)
 {
     char text[2 * MQTT_ERROR_MAX], why[MQTT_ERROR_MAX];
     if (answer->outcome == MQTT_ABSENT || s->closed)
@@ -309,7 +309,7 @@ static bool may_client_resume_session_record(struct mqtt_session *s, struct mqtt
         refuse_record(s, MQTT_UNAVAILABLE, text);
         return false;
     }
-    const char *refusal = mqtt_session_takeover_refusal_reason(s->client, answer->message.data);
+    const char *refusal = mqtt_why_takeover_is_refused(s->client, answer->message.data);
     if (refusal != NULL)
         refuse_record(s, strcmp(refusal, MQTT_FOREIGN_ID) == 0 ? MQTT_BAD_CLIENT_ID : MQTT_UNAVAILABLE,
                       refusal);
@@ -319,7 +319,7 @@ static bool may_client_resume_session_record(struct mqtt_session *s, struct mqtt
 static void on_record(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
     char text[2 * MQTT_ERROR_MAX];
-    if (!may_client_resume_session_record(s, answer))
+    if (!may_take_over_session(s, answer))
         return;
     const char *wrong = mqtt_record_read(s, answer->message.data);
     s->present = true;
@@ -336,11 +336,11 @@ static void on_record(struct mqtt_session *s, void *, struct mqtt_js_response *a
 static void on_former_domain_record_loaded(struct mqtt_session *s, void *is_last,
                                            struct mqtt_js_response *answer);
 
-/* Requests the session's record from before a domain change: under no domain, or with `is_last` under any. */
+/* Requests the session's record from before a domain change. The last try, `is_last`, matches any domain. */
 static void load_record_from_former_domain(struct mqtt_session *s, bool is_last)
 {
     char room[MQTT_RECORD_GET];
-    const struct mqtt_request q = mqtt_former_domain_record_request(s->hash, is_last, room);
+    const struct mqtt_request q = mqtt_make_former_record_request(s->hash, is_last, room);
     mqtt_session_request(s, &q, on_former_domain_record_loaded, is_last ? s : NULL);
 }
 
@@ -389,14 +389,15 @@ static void on_contested_record(struct mqtt_session *s, void *, struct mqtt_js_r
     free(owner);
 }
 
-static void on_record_of_open_session(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
+static void on_record_loaded_for_takeover(struct mqtt_session *s, void *, struct mqtt_js_response *answer)
 {
-    s->may_evict = answer->outcome == MQTT_ABSENT || may_client_resume_session_record(s, answer);
+    s->may_evict = answer->outcome == MQTT_ABSENT || may_take_over_session(s, answer);
     if (s->may_evict)
         mqtt_session_then(s, claim);
 }
 
-/* A user with subscribe permissions evicts this client ID's connection only if it may take the session. */
+/* Registers the client ID, and evicts the connection that has it. A user with restricted subscribe
+ * permissions may do so only after may_take_over_session has checked the session's record. */
 static void claim(struct mqtt_session *s)
 {
     const bool evicts = s->may_evict || read_rules_of(s->client->principal.perms).len == 0;
@@ -405,7 +406,7 @@ static void claim(struct mqtt_session *s)
     if (result == MQTT_CLAIM_OTHER_ID)
         mqtt_session_load(s, on_contested_record, NULL);
     else if (result == MQTT_CLAIM_BUSY && !evicts)
-        mqtt_session_load(s, on_record_of_open_session, NULL);
+        mqtt_session_load(s, on_record_loaded_for_takeover, NULL);
     else if (atomic_load(&s->account->host->ending))
         client_close(s->client, CLOSE_SHUTDOWN);
     else

@@ -137,9 +137,9 @@ bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_
  * calling back, on allocation failure or after the loop has stopped. */
 bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct mqtt_request *q,
                        mqtt_reply_fn *answer, void *ctx);
-/* [loop] Like mqtt_send_request, for a message that the caller itself sends, without admission or retries.
- * `q` has no message. Returns the reply subject to use, which lies in `room`, or an empty slice on failure.
- */
+/* [loop] Waits for a reply like mqtt_send_request, but the caller sends the message itself, and there is no
+ * queueing or retry. `q` has no message. Returns the reply subject to use, which is stored in `room`, or an
+ * empty slice on failure. */
 slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, const struct mqtt_request *q,
                         mqtt_reply_fn *fn, void *ctx, char room[MQTT_REPLY_MAX]);
 /* [its loop] Ends a request without its callback. Does nothing if *handle is NULL. */
@@ -166,7 +166,7 @@ void mqtt_publish_internal(struct mqtt_account *a, struct net_loop *l, slice sub
 /* [loop] Publishes a JetStream API request whose replies go to the caller's own subscription on `reply`,
  * which may be empty. */
 void mqtt_call_unawaited(struct mqtt_account *a, struct net_loop *l, slice subject, slice reply, slice body);
-/* [loop of `r`] The account's sublist owns the result, which is NULL if a subject is invalid. */
+/* [loop of `r`] Subscribes `service`, or returns NULL for an invalid subject. The sublist owns the result. */
 struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice subject,
                            struct delivery_service *service);
 /* Writes the body of a request that deletes the message `seq` into `out`, and returns it. */
@@ -219,7 +219,7 @@ struct mqtt_js_response {
     struct codec_json_ints positions;
     bool has_delivered, has_ack_floor, has_state;
     bool did_create, success, duplicate;
-    bool captors;    /* In the reply to a ping: streams may capture topics. */
+    bool captors;    /* In the reply to a ping: some user streams may listen on MQTT topics. */
     bool incomplete; /* In the reply to a ping: some queues may be missing. */
     slice domain;
     struct mqtt_js_config {
@@ -233,7 +233,8 @@ static inline void mqtt_response_free(const struct mqtt_js_response *a)
 {
     free(a->memory);
 }
-/* The type of a local response, which is freed at the end of its scope. Parse into it before any return. */
+/* The type of a local response, which is freed at the end of its scope. The cleanup reads it, so it must be
+ * initialized, as by parsing into it, before any return. */
 #define SCOPED_RESPONSE [[gnu::cleanup(mqtt_response_free)]] struct mqtt_js_response
 /* Appends the body of a request for the last message on `subject` to `out`, and returns the contents of
  * `out`. */
@@ -296,7 +297,7 @@ struct mqtt_link {
     _Atomic uint32_t store;
     _Atomic uint64_t restored; /* The value of `id` for which all lost queues have been restored, or 0. */
     atomic_bool restoring;
-    atomic_bool has_captors; /* The leader of $MQTT_msgs has reported streams that may capture topics. */
+    atomic_bool has_captors; /* $MQTT_msgs has reported that user streams may listen on MQTT topics. */
     char inbox[MQTT_NAME];
 };
 
@@ -362,7 +363,8 @@ struct mqtt_account {
     atomic_uint reaping; /* sessions that the reaper has open */
     atomic_bool had_records,
         had_staged; /* $MQTT_sess and $MQTT_qos2in were not empty when the account was opened */
-    /* $MQTT_sess was created without a domain, and may have records from before a change of the domain. */
+    /* $MQTT_sess was created without a domain. If the domain has changed since, it may hold session records
+     * whose subjects name an earlier domain, or none. */
     atomic_bool may_have_other_names;
     char domain[MQTT_DOMAIN_MAX + 1]; /* the JetStream domain of requests; "": the local one */
     bool has_domain;                  /* a domain is configured, perhaps as "" */
@@ -402,8 +404,8 @@ struct mqtt_events {
     /* [first loop] The list of the filters in use has been reset, so the sessions must register their filters
      * again. */
     void (*wants_renewed)(struct mqtt_account *);
-    /* [first loop] Called if the account has its own MQTT streams, and those are clustered or exchange
-     * messages with other domains. */
+    /* [first loop] Starts the account's relay. It is called if the account has its own MQTT streams, and
+     * those are clustered or exchange messages with other domains. */
     void (*needs_relay)(struct mqtt_account *, struct net_loop *);
 };
 
@@ -497,7 +499,7 @@ struct mqtt_will {
     uint32_t delay; /* the will delay in seconds */
     /* The login sets `configured`, `user` and `login`. */
     bool configured; /* The will's user is defined in the configuration. */
-    /* The reply to mqtt_will_request_remote_login_check. It is not stored. */
+    /* Another server's verdict on the will's login (mqtt_request_will_login_check); not persisted. */
     enum mqtt_site_verdict { MQTT_SITE_SILENT, MQTT_SITE_ALLOWS, MQTT_SITE_REFUSES } site_verdict;
     char *user;
     slice login; /* The serialized login of the will's user (client/login_record.h). */
@@ -514,7 +516,7 @@ struct mqtt_ack {
     struct mqtt_session *session;
     /* The sequence of the stored QoS 2 message that is to be deleted as the last step, or 0. */
     uint64_t staged;
-    /* For PUBCOMP: not 0 while the message is both stored for the sessions and still in $MQTT_qos2in. */
+    /* For PUBCOMP: the message ID's hash while the message is in both $MQTT_msgs and $MQTT_qos2in, or 0. */
     uint32_t release_mark;
     uint8_t type; /* enum codec_mqtt_type */
     uint16_t id;
@@ -553,12 +555,12 @@ struct mqtt {
     struct {
         struct mqtt_ack *first, *last;
     } releases;
-    /* The messages that wait for a capturing stream (publish/capture.c). */
+    /* The publishes that await the PubAck of a user stream on their topic (publish/capture.c). */
     struct mqtt_captures {
         struct mqtt_capture_lane *lanes;
-        uint64_t publisher, count; /* a random ID, or 0 before the first message; the message count */
+        uint64_t publisher, count; /* a random publisher ID, 0 until needed; its number of publishes */
         size_t bytes;
-        uint64_t accepted; /* a bitmap, indexed by hash, of the streams that have accepted a message */
+        uint64_t accepted; /* A bit, chosen by hash, for each stream that has replied to this client. */
         struct mqtt_capture_trial *trial; /* or NULL */
     } captures;
     uint32_t ack_count;
@@ -595,7 +597,7 @@ struct mqtt {
     bool hurried;
     /* The client has closed this connection and opened another, which waits until this one is read. */
     bool is_draining;
-    /* Overlapping filters share one copy, because the session has a queue. It is set with `receiver`. */
+    /* The session has a queue, so overlapping filters get a message only once. The login sets this. */
     bool merges_filters;
     bool store_failed; /* a message could not be stored, so no later one may be */
     /* Reading is paused because more than MQTT_ACK_WINDOW acknowledgements are pending. */

@@ -80,7 +80,7 @@ void mqtt_fail(struct client *c, const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    if (mqtt_of(c)->reason == MQTT_OK) /* Without a reason code, the failure is the server's. */
+    if (mqtt_of(c)->reason == MQTT_OK) /* The caller has set no more specific reason code. */
         mqtt_of(c)->reason = MQTT_UNSPECIFIED;
     /* Over WebSocket, the Go server reports the failure as a read error. */
     bool plain = c->kind == CLIENT_MQTT;

@@ -1,9 +1,9 @@
 /* pipeline.h: the messages that one publisher has in flight to a stream, which must store them in order.
  *
- * The owner sends each message at once. After a transient error or a missing reply it repeats only the first.
- * When that has been stored, it sends the others again. Messages leave a pipeline only from its front, so
- * their outcomes are reported in order. session/writer.c and publish/capture.c decide how a message is sent,
- * and when to give up.
+ * The owner sends each message at once. After a transient error or a timeout it resends only the oldest
+ * message, and resends the others once that is stored. Messages leave a pipeline only from its front, so
+ * their outcomes are reported in order. The owners, session/writer.c and publish/capture.c, decide how a
+ * message is sent, and when to give up.
  *
  * Owner thread: `loop`. A pipeline exists only while it has a message. */
 #ifndef MQTT_CORE_PIPELINE_H
@@ -13,17 +13,17 @@
 #include "mqtt/core/core.h"
 #include "mqtt/format/message.h"
 
-/* A reply that takes this long is missing. */
+/* The timeout for a stream's reply. */
 #define MQTT_SILENCE (2 * NS_PER_SECOND)
 
-/* The first member of the owner's heap struct for a message in a pipeline. */
+/* A message in a pipeline. The owner allocates a struct that has this as its first member. */
 struct mqtt_piped {
     struct mqtt_piped *next;
-    /* The request in flight, or NULL if the message has ended or waits for another attempt. */
+    /* The request in flight. It is NULL once the outcome is known, and while the message awaits a retry. */
     struct mqtt_pending_request *call;
     struct mqtt_message *message; /* a reference */
-    size_t size;                  /* the bytes of memory that the owner holds for it */
-    uint32_t number; /* The message's position, by which the stream's leader detects gaps and repeats. */
+    size_t size;                  /* the memory that the message and its owner's struct use, in bytes */
+    uint32_t number; /* The publisher's sequence number, by which the stream detects gaps and retries. */
     bool has_ended;
 };
 
@@ -31,12 +31,12 @@ struct mqtt_pipeline {
     struct mqtt_account *account;
     struct net_loop *loop;
     struct mqtt_piped *first, *last;
-    struct mqtt_pending_request *pause; /* the wait before the owner's next step, or NULL */
-    /* When the first message reached the head of the queue, and when it was last sent. */
+    struct mqtt_pending_request *pause; /* the timer for the owner's next step, or NULL */
+    /* When the first message reached the front of the pipeline, and when it was last sent. */
     int64_t progress_at, tried_at;
 };
 
-/* Gives the publisher a random ID if it has none yet. */
+/* Returns an empty pipeline. If *publisher is 0, sets it to a random ID. */
 static inline struct mqtt_pipeline mqtt_make_pipeline(struct mqtt_account *a, struct net_loop *l,
                                                       uint64_t *publisher)
 {
@@ -62,7 +62,7 @@ static inline void mqtt_pipeline_pop(struct mqtt_pipeline *p)
 }
 
 /* Returns for how many ns the first message has been at the front. */
-static inline int64_t mqtt_pipeline_waited(const struct mqtt_pipeline *p)
+static inline int64_t mqtt_pipeline_head_age(const struct mqtt_pipeline *p)
 {
     return p->loop->now - p->progress_at;
 }
@@ -74,7 +74,8 @@ static inline bool mqtt_pipeline_is_overdue(const struct mqtt_pipeline *p, int64
     return p->loop->now - p->tried_at >= silence + (int64_t)p->first->size * NS_PER_BYTE;
 }
 
-/* Replaces the pause by one that calls `fn` with the pipeline. Returns false like mqtt_pause. */
+/* Restarts the pipeline's timer, which calls `fn` with the pipeline after `delay`. Returns false on
+ * allocation failure or after the loop has stopped. */
 static inline bool mqtt_pipeline_pause(struct mqtt_pipeline *p, int64_t delay, mqtt_reply_fn *fn)
 {
     mqtt_cancel(&p->pause);

@@ -316,18 +316,18 @@ static slice domain_of(slice ack)
     return end < rest.len ? slice_first(rest, end) : SLICE_EMPTY;
 }
 
-/* Returns true for a reply from the stream of another domain, which must be ignored. The subjects of stored
- * messages name no domain, so the streams beyond a leaf link reply too. An error reply names no domain, so it
- * is classified by whether it came over a leaf link. A request of kind "MM" expects a refusal that names the
- * domain. Go servers and earlier releases name none, so their refusal is always accepted. */
-static bool is_from_other_store(const struct mqtt_pending_request *call, const struct came *k)
+/* Returns true for a reply from another domain's stream, which must be ignored. The MQTT streams' subjects
+ * name no domain, so streams beyond a leaf link reply too. An error reply names no domain either, so it is
+ * foreign if it came over a leaf link while the account's streams are local. Every stream refuses a write
+ * with MQTT_ONLY_COPY_LINE (kind "MM"), so that write's error is always accepted. */
+static bool is_from_other_domain(const struct mqtt_pending_request *call, const struct came *k)
 {
     struct mqtt_account *a = call->account;
     slice ack = slice_make(k->data, k->len);
     if (a->host->alone)
         return false;
     if (!is_kind(call, "SP") && !is_kind(call, "MS") &&
-        !is_kind(call, "MM")) /* "MH" and "MC" (held_ack.h) are writes to this server's domain. */
+        !is_kind(call, "MM")) /* Held writes ("MH", "MC") need a reply from this domain (held_ack.h). */
         return k->over_leaf && (is_kind(call, "MH") || is_kind(call, "MC")) &&
                (!slice_starts(ack, SLICE_LIT("{\"stream\"")) ||
                 !slice_eq(domain_of(ack), client_settings(a->host->clients)->info.domain));
@@ -396,8 +396,9 @@ static bool add_part(struct mqtt_pending_request *call, const struct came *k)
     return call->parts.len == k->total;
 }
 
-/* Returns true for a reply that is no PubAck. Any subscriber of a message on one of the confirmed_subjects
- * may reply to it. So may a subscriber of a captured message on a Go server or an earlier release. */
+/* Returns true if the reply is from an ordinary subscriber instead of a stream. Subscribers see the request's
+ * reply subject if the topic is in the option confirmed_subjects. Those on a Go server or an older midge also
+ * see that subject if a user stream captures the topic. */
 static bool is_from_other_subscriber(const struct mqtt_pending_request *call, const struct came *k)
 {
     slice data = slice_make(k->data, k->len);
@@ -412,7 +413,7 @@ static void handle_reply(struct mqtt_pending_request *call, const struct came *k
 {
     if (is_kind(call, "ML") || is_kind(call, "SL")) /* Only the account's own streams reply to these. */
         call->account->store_is_remote = k->over_leaf;
-    if (call->waits || is_from_other_subscriber(call, k) || is_from_other_store(call, k) ||
+    if (call->waits || is_from_other_subscriber(call, k) || is_from_other_domain(call, k) ||
         (k->total > 0 && !add_part(call, k)))
         return;
     const struct mqtt_reply r = {.data = k->total > 0 ? buf_view(&call->parts) : slice_make(k->data, k->len),
@@ -495,7 +496,7 @@ struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice
     struct sub *sub = sub_new(subject, SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)service);
     if (sub != NULL)
         delivery_set_created(sub, a->host->clients->env);
-    return mqtt_insert_service(a->account, r, sub, 0);
+    return mqtt_insert_service_sub(a->account, r, sub, 0);
 }
 
 bool mqtt_requests_open(struct mqtt_account *a, struct epoch_reader *r)

@@ -4,9 +4,9 @@
 
 /* ---- offers ---- */
 
-/* Returns NULL if the queue group offers no bridge. Leaf connections accept such subscriptions only from
- * servers that share this side's JetStream. */
-static const struct sub *find_subscription_offering_bridge(const struct sublist_group *g, slice subject)
+/* Returns the queue group's member that offers a bridge, or NULL. An offer can be trusted, because leaf
+ * connections accept it only from servers that share this server's JetStream. */
+static const struct sub *find_sub_announcing_bridge(const struct sublist_group *g, slice subject)
 {
     for (uint32_t i = 0; g->queue.len >= MQTT_BRIDGE_NAME + MQTT_NAME_HASH && i < g->count; i++) {
         const struct sub *s = g->members[i];
@@ -22,14 +22,15 @@ static bool is_preferred_bridge(const struct mqtt_bridge *b, const struct mqtt_b
         return true;
     const bool is_same_hub = memcmp(b->name, to->name, MQTT_NAME_HASH) == 0;
     const int sites = memcmp(b->site, to->site, sizeof b->site);
-    if (is_same_hub && sites != 0) /* Every leader must choose the same site, and so the same queue. */
+    if (is_same_hub && sites != 0) /* The site names the forwarding queue, so always pick the same. */
         return sites < 0;
     if (is_same_hub && b->is_local != to->is_local)
         return b->is_local;
     return memcmp(b->name, to->name, MQTT_BRIDGE_NAME) < 0;
 }
 
-/* Returns the preferred bridge to `hub`, or with `is_after` to the hub with the next higher hash. */
+/* Returns the best bridge to `hub`, as is_preferred_bridge ranks them. With `is_after` it returns one to the
+ * hub with the next higher hash instead, which lets the caller visit all hubs. */
 static struct mqtt_bridge find_bridge(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
                                       const char hub[MQTT_NAME_HASH], bool is_after)
 {
@@ -38,7 +39,7 @@ static struct mqtt_bridge find_bridge(struct delivery *d, struct account *a, con
     snprintf(subject, sizeof subject, MQTT_BRIDGES "%.8s", own);
     const struct sublist_result *r = delivery_match(d, a, slice_str(subject));
     for (uint32_t i = 0; i < r->group_count; i++) {
-        const struct sub *offer = find_subscription_offering_bridge(&r->groups[i], slice_str(subject));
+        const struct sub *offer = find_sub_announcing_bridge(&r->groups[i], slice_str(subject));
         if (offer == NULL)
             continue;
         struct mqtt_bridge b = {.is_local = delivery_kind(offer) == DELIVERY_SERVICE};
@@ -60,8 +61,8 @@ struct mqtt_bridge mqtt_choose_bridge_to_hub(struct delivery *d, struct account 
     return find_bridge(d, a, own, hub, false);
 }
 
-bool mqtt_bridge_next_hub(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
-                          char hub[MQTT_NAME_HASH])
+bool mqtt_bridge_iterate_hubs(struct delivery *d, struct account *a, const char own[MQTT_NAME_HASH],
+                              char hub[MQTT_NAME_HASH])
 {
     const struct mqtt_bridge next = find_bridge(d, a, own, hub, true);
     memcpy(hub, next.name, MQTT_NAME_HASH);
@@ -76,7 +77,7 @@ static slice direction_token(enum mqtt_bridge_way way)
 }
 
 /* Returns the length of "$MQTT.<kind>.", or 0 if the subject does not begin like that. */
-static size_t mqtt_kind_prefix_length(slice subject)
+static size_t two_token_mqtt_prefix_length(slice subject)
 {
     const slice prefix = SLICE_LIT("$MQTT.");
     const uint8_t *dot = slice_starts(subject, prefix)
@@ -85,10 +86,10 @@ static size_t mqtt_kind_prefix_length(slice subject)
     return dot != NULL ? (size_t)(dot - subject.ptr) + 1 : 0;
 }
 
-slice mqtt_bridge_wrap(slice subject, enum mqtt_bridge_way way, const char name[MQTT_BRIDGE_NAME],
-                       char out[MQTT_BRIDGE_SUBJECT_MAX])
+slice mqtt_bridge_put_name_in_subject(slice subject, enum mqtt_bridge_way way,
+                                      const char name[MQTT_BRIDGE_NAME], char out[MQTT_BRIDGE_SUBJECT_MAX])
 {
-    const size_t head = mqtt_kind_prefix_length(subject);
+    const size_t head = two_token_mqtt_prefix_length(subject);
     struct codec_out text = codec_out_on(out, MQTT_BRIDGE_SUBJECT_MAX);
     codec_out_put(&text, slice_first(subject, head));
     codec_out_put(&text, direction_token(way));
@@ -100,7 +101,7 @@ slice mqtt_bridge_wrap(slice subject, enum mqtt_bridge_way way, const char name[
 
 slice mqtt_bridge_name_in_subject(slice subject, enum mqtt_bridge_way way)
 {
-    const size_t head = mqtt_kind_prefix_length(subject);
+    const size_t head = two_token_mqtt_prefix_length(subject);
     const slice rest = slice_from(subject, head + direction_token(way).len);
     const bool is_wrapped = head > 0 && subject.len <= MQTT_BRIDGE_SUBJECT_MAX &&
                             slice_starts(slice_from(subject, head), direction_token(way)) &&
@@ -110,7 +111,7 @@ slice mqtt_bridge_name_in_subject(slice subject, enum mqtt_bridge_way way)
 
 slice mqtt_bridge_unwrap(slice subject, enum mqtt_bridge_way way, char out[MQTT_BRIDGE_SUBJECT_MAX])
 {
-    const size_t head = mqtt_kind_prefix_length(subject);
+    const size_t head = two_token_mqtt_prefix_length(subject);
     struct codec_out text = codec_out_on(out, MQTT_BRIDGE_SUBJECT_MAX);
     if (mqtt_bridge_name_in_subject(subject, way).len == 0)
         return SLICE_EMPTY;
@@ -119,8 +120,8 @@ slice mqtt_bridge_unwrap(slice subject, enum mqtt_bridge_way way, char out[MQTT_
     return codec_out_slice(&text);
 }
 
-/* The last token of a follower's reply subject names the followed domain, perhaps by an alias. */
-slice mqtt_queue_request_domain(slice subject, slice reply)
+/* Returns a hash only if another domain's stream has sent the request, as its reply subject shows. */
+slice mqtt_domain_of_queue_request(slice subject, slice reply)
 {
     const slice address = SLICE_LIT("$MQTT.queues.");
     if (!slice_starts(subject, address) || !slice_starts(reply, SLICE_LIT("$MQTT.sub.")))

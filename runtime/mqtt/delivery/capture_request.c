@@ -16,9 +16,9 @@ bool mqtt_capture_parse_reply_subject(slice reply, slice *id)
     return true;
 }
 
-/* A NATS client cannot use this to forge a request for a PubAck: the server accepts a client's header that
- * announces a stored copy only on MQTT's own subjects. */
-void mqtt_capture_receive(struct origin *from, struct message *m, struct mqtt_capture *room)
+/* A NATS client cannot forge a PubAck request. This runs only for a message with the header Nmqtt-Pub and a
+ * QoS of 1 or 2, and clients may send that header only on MQTT's own subjects. */
+void mqtt_extract_puback_request(struct origin *from, struct message *m, struct mqtt_capture *room)
 {
     slice id, topic;
     if (!mqtt_capture_parse_reply_subject(m->reply, &id) || slice_starts(m->subject, SLICE_LIT("$MQTT.")))
@@ -33,8 +33,8 @@ void mqtt_capture_receive(struct origin *from, struct message *m, struct mqtt_ca
         m->reply = topic;
 }
 
-static bool may_peer_reach_capturing_stream(struct delivery *d, const struct origin *from,
-                                            const struct delivery_peer *to)
+static bool may_send_puback_request_to(struct delivery *d, const struct origin *from,
+                                       const struct delivery_peer *to)
 {
     if (from->imported || to->behind != NULL)
         return false;
@@ -42,11 +42,11 @@ static bool may_peer_reach_capturing_stream(struct delivery *d, const struct ori
            d->host->ops[DELIVERY_LEAF]->shares_jetstream(d, to);
 }
 
-bool mqtt_capture_send(struct delivery *d, struct origin *from, struct account *a,
-                       const struct delivery_frame *to, struct message *m)
+bool mqtt_send_with_puback_request(struct delivery *d, struct origin *from, struct account *a,
+                                   const struct delivery_frame *to, struct message *m)
 {
     const struct delivery_ops *ops = d->ops[to->peer->kind];
-    if (!may_peer_reach_capturing_stream(d, from, to->peer))
+    if (!may_send_puback_request_to(d, from, to->peer))
         return !from->capture->is_repeat && ops->send(d, from, a, to, m);
     const slice reply = m->reply, mapped_reply = m->mapped_reply;
     m->reply = from->capture->reply;

@@ -26,8 +26,8 @@ static bool matches_stored(slice pattern, slice subject)
     return pattern.len > 0 && codec_subject_matches(pattern, subject);
 }
 
-bool mqtt_copy_crosses_stream_import(struct delivery *d, const struct account *importer,
-                                     const struct stream_import *by, slice subject, slice local)
+bool mqtt_copy_can_cross_stream_import(struct delivery *d, const struct account *importer,
+                                       const struct stream_import *by, slice subject, slice local)
 {
     const struct share *share = account_share(importer);
     for (size_t i = 0; share != NULL && i < share->stream_count; i++) {
@@ -39,15 +39,17 @@ bool mqtt_copy_crosses_stream_import(struct delivery *d, const struct account *i
     return mqtt_forwards_to_account(d, by->exporter, importer);
 }
 
-/* The responder's forwarding queue outlasts its marker subscription while $MQTT_msgs has no leader. */
+/* Returns whether the requestor's account gets a stored copy of the response. Unless a forwarding queue
+ * brings that copy, the relay is asked to store one. If the responder's $MQTT_msgs has no leader, it cannot
+ * announce its queues, so such a queue is assumed to exist. */
 static bool ensure_response_has_stored_copy(struct delivery *d, const struct crossing *way,
                                             const struct message *m)
 {
     struct account *responder = way->from != NULL ? way->from->account : NULL;
-    if (responder != NULL && import_encrypted_reply_token(way->before).len > 0 &&
-        (mqtt_forwards_to_account(d, responder, way->to) || !mqtt_store_has_leader(d, responder)))
+    if (responder != NULL && import_get_sealed_reply_token(way->before).len > 0 &&
+        (mqtt_forwards_to_account(d, responder, way->to) || !mqtt_msgs_has_leader(d, responder)))
         return true;
-    return mqtt_relay_copy_of_live_message(d, way->to, m, SLICE_EMPTY, false);
+    return mqtt_relay_live_message(d, way->to, m, SLICE_EMPTY, false);
 }
 
 bool mqtt_copy_crosses_service_import(struct delivery *d, const struct crossing *way, slice unmapped,
@@ -88,14 +90,14 @@ static bool is_from_store(const struct message *m)
     return m->shown.len > 0 || slice_starts(m->subject, SLICE_LIT("$MQTT."));
 }
 
-/* The outgoing headers announce a stored copy only if the message has one. */
+/* Sends the message to a peer. If its headers falsely announce a stored copy, that mark is removed. */
 bool mqtt_copy_send(struct delivery *d, struct origin *from, struct account *a,
                     const struct delivery_frame *to, struct message *m)
 {
     const struct delivery_ops *ops = d->ops[to->peer->kind];
     const bool lacks_copy = mqtt_copy_is_announced(m->hdr) && !mqtt_copy_exists(from, m);
     if (!lacks_copy && from->capture != NULL)
-        return mqtt_capture_send(d, from, a, to, m);
+        return mqtt_send_with_puback_request(d, from, a, to, m);
     if (!lacks_copy || is_from_store(m))
         return ops->send(d, from, a, to, m);
     SCOPED_OUT hdr = {.grow = array_grow_out};

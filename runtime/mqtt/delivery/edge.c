@@ -10,7 +10,7 @@ static enum delivery_verdict ignore(struct delivery_service *, struct delivery *
     return DELIVERY_NO;
 }
 
-struct sub *mqtt_insert_service(struct account *a, struct epoch_reader *r, struct sub *sub, uint8_t flags)
+struct sub *mqtt_insert_service_sub(struct account *a, struct epoch_reader *r, struct sub *sub, uint8_t flags)
 {
     if (sub == NULL)
         return NULL;
@@ -26,7 +26,7 @@ static const struct delivery_service want_service = {.take = ignore};
 
 static struct sub *subscribe(struct account *a, struct epoch_reader *r, slice subject)
 {
-    return mqtt_insert_service(
+    return mqtt_insert_service_sub(
         a, r, sub_new(subject, SLICE_EMPTY, SLICE_EMPTY, (struct sub_target *)(uintptr_t)&want_service), 0);
 }
 
@@ -87,26 +87,26 @@ void mqtt_wants_expire(struct table *wants, struct account *a, struct epoch_read
 }
 
 #define RELAY_SID  SLICE_LIT("mqtt relay")
-#define LONE_RELAY SLICE_LIT("$MQTT.relay") /* the subject of a relay hook that has no `offer` callback */
+#define LONE_RELAY SLICE_LIT("$MQTT.relay") /* A hook without `offer` subscribes here, for lookups. */
 
 bool mqtt_relay_hook_add(struct mqtt_relay_hook *hook, struct account *a, struct epoch_reader *r)
 {
     hook->service.take = ignore;
-    return mqtt_insert_service(a, r,
-                               sub_new(hook->offer != NULL ? SLICE_LIT("$MQTT.msgs.>") : LONE_RELAY,
-                                       SLICE_EMPTY, RELAY_SID, (struct sub_target *)hook),
-                               SUB_REMOTE) != NULL;
+    return mqtt_insert_service_sub(a, r,
+                                   sub_new(hook->offer != NULL ? SLICE_LIT("$MQTT.msgs.>") : LONE_RELAY,
+                                           SLICE_EMPTY, RELAY_SID, (struct sub_target *)hook),
+                                   SUB_REMOTE) != NULL;
 }
 
-bool mqtt_is_relay_hook(const struct sub *sub)
+bool mqtt_is_relay_subscription(const struct sub *sub)
 {
     return delivery_kind(sub) == DELIVERY_SERVICE && slice_eq(sub_sid(sub), RELAY_SID);
 }
 
-static struct mqtt_relay_hook *find_relay_hook_in_matches(const struct sublist_result *r)
+static struct mqtt_relay_hook *find_relay_hook(const struct sublist_result *r)
 {
     for (uint32_t i = 0; i < r->plain_count; i++) {
-        if (mqtt_is_relay_hook(r->plain[i]))
+        if (mqtt_is_relay_subscription(r->plain[i]))
             return (struct mqtt_relay_hook *)r->plain[i]->target;
     }
     return NULL;
@@ -117,15 +117,15 @@ char *mqtt_relay_offer(struct delivery *d, const struct origin *from, struct acc
 {
     if (!slice_starts(m->subject, SLICE_LIT("$MQTT.msgs.")) || d->trace != NULL)
         return NULL;
-    struct mqtt_relay_hook *hook = find_relay_hook_in_matches(delivery_match(d, a, m->subject));
+    struct mqtt_relay_hook *hook = find_relay_hook(delivery_match(d, a, m->subject));
     return hook != NULL ? hook->offer(hook, from, subject, m) : NULL;
 }
 
 static struct mqtt_relay_hook *find_account_relay_hook(struct delivery *d, struct account *a)
 {
     struct mqtt_relay_hook *hook =
-        find_relay_hook_in_matches(delivery_match_nested(d, a, SLICE_LIT("$MQTT.msgs._")));
-    return hook != NULL ? hook : find_relay_hook_in_matches(delivery_match_nested(d, a, LONE_RELAY));
+        find_relay_hook(delivery_match_while_delivering(d, a, SLICE_LIT("$MQTT.msgs._")));
+    return hook != NULL ? hook : find_relay_hook(delivery_match_while_delivering(d, a, LONE_RELAY));
 }
 
 bool mqtt_relay_exists(struct delivery *d, struct account *a)
@@ -133,8 +133,8 @@ bool mqtt_relay_exists(struct delivery *d, struct account *a)
     return find_account_relay_hook(d, a) != NULL;
 }
 
-bool mqtt_relay_write(struct delivery *d, struct account *a, const struct message *m,
-                      struct mqtt_held_ack *held)
+bool mqtt_relay_submit_copy(struct delivery *d, struct account *a, const struct message *m,
+                            struct mqtt_held_ack *held)
 {
     struct mqtt_relay_hook *hook = find_account_relay_hook(d, a);
     const struct delivery_ops *ops = d->host->ops[DELIVERY_MQTT];

@@ -1,9 +1,9 @@
 /* edge.h: the definitions that the MQTT code and the leaf connections share.
  *
  * An *edge server* is a single server with MQTT, a JetStream domain of its own and a hub, and without leaf
- * nodes. It does not advertise the wide subscriptions of its MQTT streams (mqtt/leaf/domains.c). It has a
- * *want* for each filter in use instead: a subscription that takes no messages itself, and only makes the hub
- * send them over the leaf connection.
+ * nodes. It hides its MQTT streams' wildcard subscriptions from the hub (mqtt/leaf/domains.c). Instead it has
+ * a *want* for each filter in use: a subscription that takes no messages itself, and only makes the hub send
+ * them over the leaf connection.
  *
  * A table of wants belongs to one loop, whose epoch reader is `r`. */
 #ifndef MQTT_DELIVERY_EDGE_H
@@ -13,8 +13,8 @@
 #include "mqtt/hooks.h"
 
 /* The two ends of a leaf connection compare retained messages on "$MQTT.sync.<node>.<rest>"
- * (mqtt/retained/sync.c). If the rest is the subject of a retained message, the connection's permissions are
- * checked against that subject. */
+ * (mqtt/retained/sync.c). If <rest> is the subject of a retained message, the connection's permissions are
+ * checked against <rest>, and not the whole subject. */
 enum { MQTT_SYNC_PREFIX = sizeof MQTT_SYNC + 8 /* the length of "$MQTT.sync.<node>." */ };
 /* These begin the headers of a write that stays in its domain, and of one part of a large reply. The second
  * goes on with the part's offset and the reply's size, in eight hex digits each. */
@@ -23,7 +23,8 @@ enum { MQTT_SYNC_PREFIX = sizeof MQTT_SYNC + 8 /* the length of "$MQTT.sync.<nod
 
 /* Inserts a new subscription for a struct delivery_service, with these further flags. Returns it, or frees it
  * and returns NULL if its subject is invalid. `sub` may be NULL. */
-struct sub *mqtt_insert_service(struct account *a, struct epoch_reader *r, struct sub *sub, uint8_t flags);
+struct sub *mqtt_insert_service_sub(struct account *a, struct epoch_reader *r, struct sub *sub,
+                                    uint8_t flags);
 
 struct mqtt_want {
     struct table_item item; /* first; its key is the subject */
@@ -34,19 +35,19 @@ struct mqtt_want {
     uint8_t subject[];
 };
 
-/* Returns the account's shared interest in a filter below "$MQTT.", which the first call creates. Returns
- * NULL if the subject is invalid. */
+/* Returns the want for `subject`, a filter below "$MQTT.", and creates it if necessary. Returns NULL if the
+ * subject is invalid. */
 struct mqtt_want *mqtt_want(struct table *wants, struct account *a, struct epoch_reader *r, slice subject);
 /* Returns whether the subscription is that of a want in any table. */
 bool mqtt_is_want(const struct sub *sub);
 /* Ends and frees the wants that were last used before this time. */
 void mqtt_wants_expire(struct table *wants, struct account *a, struct epoch_reader *r, int64_t before);
 
-/* The PubAck of a peer's write, which a relay holds back until it has stored a copy of that message. */
+/* The PubAck for a leaf node's write to $MQTT_msgs, which is delayed until the relay has stored a copy. */
 struct mqtt_held_ack {
     slice publisher; /* the write's reply subject */
-    /* The outputs. The write gets the reply subject `instead`, unless that is empty. A write that is refused
-     * must be dropped, so that its publisher repeats it. */
+    /* Outputs for the caller. If `instead` is not empty, it replaces the write's reply subject. With
+     * `is_refused`, the caller must drop the write, so that its publisher retries. */
     slice instead;
     bool is_refused;
     char room[256];
@@ -58,32 +59,32 @@ struct mqtt_relay_copy {
     struct mqtt_held_ack *held; /* may be NULL */
 };
 
-/* The relay's callbacks (mqtt/publish/relay.h), for stored copies from leaf connections and republishes. */
+/* The callbacks by which leaf connections and republishing streams reach the relay (mqtt/publish/relay.h). */
 struct mqtt_relay_hook {
     struct delivery_service service; /* first */
     /* [any loop] Returns NULL, or the message's new reply subject for the caller to free. `subject` is not
      * mapped. */
     char *(*offer)(struct mqtt_relay_hook *, const struct origin *from, slice subject,
                    const struct message *m);
-    /* [any loop] Returns whether the relay will store this message, which comes from its own domain. A reply
-     * subject then gets a PubAck. */
+    /* [any loop] Asks the relay to store a message from the relay's own domain, and returns whether it will.
+     * If the message has a reply subject, the relay sends a PubAck to it. */
     bool (*write)(struct mqtt_relay_hook *, struct net_loop *, const struct mqtt_relay_copy *);
 };
 
-/* Adds the hook for the lifetime of the account. Its subscription makes leaf nodes, and no other servers,
- * send the stored messages, even while their stream has no leader. A hook without `offer` sees none. Returns
- * false if a subject is invalid. */
+/* Adds the hook for the lifetime of the account. If the hook has an `offer` callback, this subscribes to
+ * "$MQTT.msgs.>". That makes leaf nodes, and no other servers, send their stored copies even while $MQTT_msgs
+ * has no leader. Returns false if a subject is invalid. */
 bool mqtt_relay_hook_add(struct mqtt_relay_hook *, struct account *a, struct epoch_reader *r);
-bool mqtt_is_relay_hook(const struct sub *sub);
+bool mqtt_is_relay_subscription(const struct sub *sub);
 /* [loop] Returns whether the account has an mqtt_relay_hook. */
 bool mqtt_relay_exists(struct delivery *d, struct account *a);
 /* [loop] Calls `offer` if this is a stored message and the account has a hook. Otherwise returns NULL. */
 char *mqtt_relay_offer(struct delivery *d, const struct origin *from, struct account *a, slice subject,
                        const struct message *m);
-/* [loop] Calls `write` for a message on a stored subject. Without a hook it calls
- * `send` of DELIVERY_MQTT instead, without an origin and a frame, with the message of a struct
- * mqtt_relay_copy. Returns false if neither has taken it. `held` may be NULL. */
-bool mqtt_relay_write(struct delivery *d, struct account *a, const struct message *m,
-                      struct mqtt_held_ack *held);
+/* [loop] Asks the account's relay to store a message below "$MQTT.msgs.". If the account has no relay,
+ * store_copy_without_relay (mqtt/host.c) handles the message. Returns whether the message was accepted.
+ * `held` may be NULL. */
+bool mqtt_relay_submit_copy(struct delivery *d, struct account *a, const struct message *m,
+                            struct mqtt_held_ack *held);
 
 #endif

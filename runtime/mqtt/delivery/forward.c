@@ -8,11 +8,12 @@
 
 #include <midge/headers.h>
 
-/* A write's reply subject ends with ".MS.", a struct queue_order in 33 letters, and a last token. */
+/* A write's reply subject ends with ".MS.", a struct queue_order in 33 letters, and 23 bytes for the last
+ * token. STORE_AT and STORE_LETTERS locate the `store` field within those letters. */
 enum { ORDER_FROM_END = 33 + 23, STORE_AT = 24, STORE_LETTERS = 8 };
 
 /* Returns the encoded struct queue_order in a reply subject, or an empty slice. */
-static slice queue_order_token_in_reply(slice reply)
+static slice find_encoded_order_in_reply(slice reply)
 {
     const slice before = SLICE_LIT(".MS.");
     const bool is_ordered = reply.len >= ORDER_FROM_END + before.len &&
@@ -20,15 +21,15 @@ static slice queue_order_token_in_reply(slice reply)
     return is_ordered ? slice_from(reply, reply.len - ORDER_FROM_END) : SLICE_EMPTY;
 }
 
-slice mqtt_write_id_from_reply(slice reply)
+slice mqtt_parse_publisher_id_and_number(slice reply)
 {
-    return slice_first(queue_order_token_in_reply(reply), STORE_AT);
+    return slice_first(find_encoded_order_in_reply(reply), STORE_AT);
 }
 
 slice mqtt_marker_subject(enum mqtt_target kind, const char hash[MQTT_NAME_HASH], slice reply,
                           char out[MQTT_MARKER_MAX])
 {
-    const slice order = queue_order_token_in_reply(reply);
+    const slice order = find_encoded_order_in_reply(reply);
     struct codec_out subject = codec_out_on(out, MQTT_MARKER_MAX);
     codec_out_put(&subject, SLICE_LIT(MQTT_FORWARDED));
     codec_out_byte(&subject, (char)kind);
@@ -38,14 +39,15 @@ slice mqtt_marker_subject(enum mqtt_target kind, const char hash[MQTT_NAME_HASH]
     return codec_out_slice(&subject);
 }
 
-/* Leaf connections accept a domain's marker subscription only from servers in this side's JetStream. */
+/* A foreign peer cannot forge the result, because a leaf link accepts a domain's marker subscription only
+ * from a server that shares this server's JetStream. */
 bool mqtt_has_marker_subscription(struct delivery *d, struct account *a, enum mqtt_target kind,
                                   const char hash[MQTT_NAME_HASH], slice reply)
 {
     char room[MQTT_MARKER_MAX];
     const slice marker = mqtt_marker_subject(kind, hash, reply, room);
     bool found = false;
-    const struct sublist_result *r = delivery_match_nested(d, a, marker);
+    const struct sublist_result *r = delivery_match_while_delivering(d, a, marker);
     for (uint32_t i = 0; !found && i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
         found = delivery_kind(s) >= DELIVERY_SERVICE && slice_eq(sub_subject(s), marker);
@@ -62,7 +64,7 @@ bool mqtt_forwards_to_account(struct delivery *d, struct account *from, const st
 
 void mqtt_site_hash(slice site, char out[MQTT_NAME_HASH])
 {
-    char name[1 + MQTT_NAME_HASH] = {' '}; /* The space keeps it apart from any domain. */
+    char name[1 + MQTT_NAME_HASH] = {' '}; /* The space keeps this hash apart from any domain's. */
     hash_name8(site, name + 1);
     hash_name8(slice_make(name, sizeof name), out);
 }
@@ -103,27 +105,28 @@ enum { COUNTS_RELAY = 1, COUNTS_PEERS = 2 };
 static bool has_subscriber_for_stored_messages(struct delivery *d, struct account *a, unsigned counts)
 {
     bool found = false;
-    const struct sublist_result *r = delivery_match_nested(d, a, SLICE_LIT("$MQTT.msgs._"));
+    const struct sublist_result *r = delivery_match_while_delivering(d, a, SLICE_LIT("$MQTT.msgs._"));
     for (uint32_t i = 0; !found && i < r->plain_count; i++) {
         const struct sub *s = r->plain[i];
         found = delivery_kind(s) >= DELIVERY_SERVICE && slice_eq_str(sub_subject(s), "$MQTT.msgs.>") &&
-                !delivery_is_beyond_leaf(s) && ((counts & COUNTS_RELAY) || !mqtt_is_relay_hook(s)) &&
+                !delivery_is_sub_on_leaf_node(s) &&
+                ((counts & COUNTS_RELAY) || !mqtt_is_relay_subscription(s)) &&
                 ((counts & COUNTS_PEERS) || delivery_kind(s) == DELIVERY_SERVICE);
     }
     return found;
 }
 
-bool mqtt_store_has_leader_or_relay(struct delivery *d, struct account *a)
+bool mqtt_msgs_has_leader_or_relay(struct delivery *d, struct account *a)
 {
     return has_subscriber_for_stored_messages(d, a, COUNTS_RELAY | COUNTS_PEERS);
 }
 
-bool mqtt_store_has_leader(struct delivery *d, struct account *a)
+bool mqtt_msgs_has_leader(struct delivery *d, struct account *a)
 {
     return has_subscriber_for_stored_messages(d, a, COUNTS_PEERS);
 }
 
-bool mqtt_store_leads_here(struct delivery *d, struct account *a)
+bool mqtt_msgs_has_local_leader(struct delivery *d, struct account *a)
 {
     return has_subscriber_for_stored_messages(d, a, 0);
 }
@@ -141,7 +144,7 @@ static bool relay(struct delivery *d, struct account *a, const struct message *m
     SCOPED_BUF hdr = {0};
     if (m->shown.len > 0 || m->subject.ptr[0] == '$' || (d->trace != NULL && d->trace->start.only))
         return false;
-    const bool is_direct = !mqtt_relay_exists(d, a) && mqtt_store_has_leader_or_relay(d, a);
+    const bool is_direct = !mqtt_relay_exists(d, a) && mqtt_msgs_has_leader_or_relay(d, a);
     SCOPED_OUT subject = MUST_JOIN(SLICE_LIT("$MQTT.msgs."), m->subject);
     mqtt_put_inherited_header_lines(m->hdr, 0, &hdr);
     if (m->reply.len > 0 && !mqtt_copy_is_confirmed(m->reply)) {
@@ -155,20 +158,20 @@ static bool relay(struct delivery *d, struct account *a, const struct message *m
         .subject = codec_out_slice(&subject), .hdr = buf_view(&hdr), .data = m->data};
     if (hdr.failed)
         return false;
-    bool is_taken = mqtt_relay_write(d, a, &copy, held);
+    bool is_taken = mqtt_relay_submit_copy(d, a, &copy, held);
     if (!is_taken && (is_direct || tries_once) && (held == NULL || !held->is_refused))
         is_taken = publish_relay_copy(d, a, copy) && is_direct;
     return is_taken;
 }
 
-bool mqtt_relay_copy_of_live_message(struct delivery *d, struct account *a, const struct message *m,
-                                     slice line, bool tries_once)
+bool mqtt_relay_live_message(struct delivery *d, struct account *a, const struct message *m, slice line,
+                             bool tries_once)
 {
     return relay(d, a, m, line, tries_once, NULL);
 }
 
-bool mqtt_relay_copy_of_stored_message(struct delivery *d, struct account *a, const struct message *m,
-                                       slice line, struct mqtt_held_ack *held)
+bool mqtt_relay_stored_message(struct delivery *d, struct account *a, const struct message *m, slice line,
+                               struct mqtt_held_ack *held)
 {
     return relay(d, a, m, line, true, held);
 }

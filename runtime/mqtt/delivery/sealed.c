@@ -19,22 +19,23 @@ enum {
     NONCE = crypto_aead_chacha20poly1305_ietf_NPUBBYTES,
     TAG = crypto_aead_chacha20poly1305_ietf_ABYTES,
     TOKEN_AT = REPLY_LEN + 1 + MQTT_NAME_HASH + 1,
-    /* The subject must fit into a header block, and into a control line between servers. */
+    /* The longest text to encrypt: the resulting subject must fit into headers and into a control line. */
     SEALED_TEXT_MAX = 16384,
     REVERSED = 0x80,
 };
 static_assert(SEALED_KEY == crypto_aead_chacha20poly1305_ietf_KEYBYTES && SEALED_ID * 3 == NONCE * 4);
 
-static struct answer_grant service_import_of_reply(const struct sealed_reply *r,
-                                                   const struct account *responder,
-                                                   const struct account *requestor)
+static struct answer_grant describe_import_used_by_request(const struct sealed_reply *r,
+                                                           const struct account *responder,
+                                                           const struct account *requestor)
 {
     return r->is_reversed ? (struct answer_grant){responder, requestor, r->granted}
                           : (struct answer_grant){requestor, responder, r->granted};
 }
 
 /* Appends the nonce, the encrypted reply and its tag, in base64. Times are rounded up to milliseconds. */
-static void put_token(struct env *env, const struct sealed_reply *r, const uint8_t *key, struct byte_buf *out)
+static void put_encrypted_token(struct env *env, const struct sealed_reply *r, const uint8_t *key,
+                                struct byte_buf *out)
 {
     SCOPED_BUF b = {0};
     uint8_t nonce[NONCE];
@@ -60,7 +61,7 @@ static void put_token(struct env *env, const struct sealed_reply *r, const uint8
 
 /* Returns whether the Response Topic is allowed as a reply subject. An MQTT publisher's server checks that
  * too, but a NATS client may have written the header. */
-static bool may_be_reply(struct delivery *d, const struct stored_request *q)
+static bool is_allowed_reply_subject(struct delivery *d, const struct stored_request *q)
 {
     const slice topic = q->reply.topic;
     const bool is_own = q->is_imported && slice_starts(topic, SLICE_LIT("_R_."));
@@ -68,22 +69,22 @@ static bool may_be_reply(struct delivery *d, const struct stored_request *q)
            (is_own || (!permissions_reserved_reply(topic) && !api_guard_reaches_api(d, q->requestor, topic)));
 }
 
-void import_put_stored_request_reply_subject(struct delivery *d, const struct stored_request *q,
-                                             struct byte_buf *out)
+void import_put_sealed_reply_subject(struct delivery *d, const struct stored_request *q, struct byte_buf *out)
 {
     const struct share *share = account_share(q->requestor);
     char text[REPLY_MEASURED_LEN], hash[MQTT_NAME_HASH];
     slice live;
-    if (share == NULL || !may_be_reply(d, q))
+    if (share == NULL || !is_allowed_reply_subject(d, q))
         return;
-    const struct answer_request r = {.owner = q->responder,
-                                     .requestor = q->requestor,
-                                     .reply = q->reply.topic,
-                                     .export = q->export,
-                                     .generation = share->generation,
-                                     .grant = service_import_of_reply(&q->reply, q->responder, q->requestor),
-                                     .response = q->reply.response,
-                                     .threshold = q->reply.threshold};
+    const struct answer_request r = {
+        .owner = q->responder,
+        .requestor = q->requestor,
+        .reply = q->reply.topic,
+        .export = q->export,
+        .generation = share->generation,
+        .grant = describe_import_used_by_request(&q->reply, q->responder, q->requestor),
+        .response = q->reply.response,
+        .threshold = q->reply.threshold};
     struct answer *answer = import_expect_response(d, &r, text, &live);
     out->failed |= answer == NULL;
     if (answer == NULL)
@@ -96,10 +97,10 @@ void import_put_stored_request_reply_subject(struct delivery *d, const struct st
     buf_u8(out, '.');
     buf_bytes(out, hash, sizeof hash);
     buf_u8(out, '.');
-    put_token(d->host->env, &q->reply, q->key, out);
+    put_encrypted_token(d->host->env, &q->reply, q->key, out);
 }
 
-slice import_encrypted_reply_token(slice subject)
+slice import_get_sealed_reply_token(slice subject)
 {
     const bool is_sealed = subject.len > TOKEN_AT + SEALED_ID && slice_starts(subject, SLICE_LIT("_R_.")) &&
                            subject.ptr[REPLY_LEN] == '.' && subject.ptr[TOKEN_AT - 1] == '.';
@@ -137,13 +138,15 @@ bool import_decrypt_reply(slice token, const uint8_t key[SEALED_KEY], struct byt
 bool import_still_exists_for_reply(const struct sealed_reply *r, const struct account *responder,
                                    const struct account *requestor)
 {
-    struct answer a = {.grant = service_import_of_reply(r, responder, requestor), .granted_in = UINT64_MAX};
+    struct answer a = {.grant = describe_import_used_by_request(r, responder, requestor),
+                       .granted_in = UINT64_MAX};
     return answer_is_granted(&a);
 }
 
-/* A single response is recorded on a topic that no filter matches, so that no session receives it. */
-void import_report_live_response(struct delivery *d, struct account *responder, const struct answer *a,
-                                 slice subject, bool is_last)
+/* Tells $MQTT_msgs of a response without a stored copy, so that it counts against the export's response type
+ * (sealed.h). The report has a "$" topic, which no session's filter matches. */
+void import_tell_mqtt_msgs_of_response(struct delivery *d, struct account *responder, const struct answer *a,
+                                       slice subject, bool is_last)
 {
     const bool is_singleton = a->response == SHARE_SINGLETON;
     char hdr[sizeof MQTT_SYNCED_HEAD + sizeof SEALED_ID_PREFIX + SEALED_ID + 48], span[24] = "";
@@ -151,7 +154,7 @@ void import_report_live_response(struct delivery *d, struct account *responder, 
     if (!is_singleton)
         snprintf(span, sizeof span, "-%" PRId64, is_last ? 0 : env_wall_ns(d->host->env) / SEALED_NOTE_SPAN);
     snprintf(hdr, sizeof hdr, MQTT_SYNCED_HEAD "Nats-Msg-Id:" SEALED_ID_PREFIX "%.*s%s\r\n\r\n", SEALED_ID,
-             (const char *)import_encrypted_reply_token(subject).ptr, span);
+             (const char *)import_get_sealed_reply_token(subject).ptr, span);
     SCOPED_OUT to =
         MUST_JOIN(SLICE_LIT("$MQTT.msgs.$"), is_singleton ? SLICE_LIT("MQTT.responded") : subject);
     struct message note = {.subject = codec_out_slice(&to),

@@ -14,7 +14,7 @@ struct mqtt_message {
     int64_t time;  /* retained: when it was published, in ns of Unix time */
     uint32_t seen; /* [first loop] For a retained message: the last pull that brought it (sync.c). */
     uint8_t qos;   /* The QoS with which it was published. */
-    /* [first loop] The domain that published this value has lost it, and must get it back (sync_pull.c). */
+    /* [first loop] The hub has lost this retained value, and gets it in its next pull (sync_pull.c). */
     bool is_owed;
     bool partial;  /* the payload was left out to save memory: load it by sequence */
     slice subject; /* The subject without the stream's prefix. */
@@ -36,7 +36,7 @@ static inline size_t mqtt_message_size(const struct mqtt_message *m)
 
 /* Returns the QoS with which MQTT published a message with these headers; 0 for other publishers. */
 uint8_t mqtt_published_qos(slice hdr);
-/* Returns the QoS of a message in $MQTT_msgs. A NATS client need not give its message the header. */
+/* Returns the QoS of a message in $MQTT_msgs: 2 if its header says so, and otherwise 1. */
 uint8_t mqtt_stored_qos(slice hdr);
 
 /* With leaf connections, a retained message has this header: the hash of its publisher's domain, and its
@@ -48,11 +48,12 @@ struct mqtt_stamp {
 };
 struct mqtt_stamp mqtt_stamp_of(slice hdr);
 
-/* A retained message with a timestamp header has one of these headers too, in the same format. It holds the
- * hash of the client ID, and the time at which that client connected. */
+/* A retained message with MQTT_STAMP also has MQTT_WILL_STAMP if it is a will, and else MQTT_CLIENT_STAMP.
+ * Both have MQTT_STAMP's format, with the hash of the client ID and the time when that client connected. */
 #define MQTT_CLIENT_STAMP "Nmqtt-RClient"
 #define MQTT_WILL_STAMP   "Nmqtt-RWill"
-/* This header holds the domain and time of the topic's last known value from another domain. */
+/* A retained message has this header if an earlier value on its topic came from another domain, which may
+ * still hold that value. The header has the MQTT_STAMP of the latest such value. */
 #define MQTT_RIVAL_STAMP "Nmqtt-RAfter"
 struct mqtt_stamp mqtt_stamp_from_header(slice hdr, const char *name);
 

@@ -52,10 +52,10 @@ static void put_base64_line(struct codec_out *out, const char *prefix, slice byt
     codec_out_put(out, SLICE_LIT("\r\n"));
 }
 
-/* Returns whether the text has no control character and no Unicode non-character, for which a receiver may
- * disconnect (MQTT 5, section 1.5.4). Text that has them is escaped in the headers, so that it reaches an
- * MQTT client only if an MQTT client has sent it. */
-static bool is_harmless(slice text)
+/* Returns whether the text is free of control characters and Unicode non-characters, for which a receiver may
+ * disconnect (MQTT 5, section 1.5.4). A plain NATS header that has them is not passed to MQTT clients. An
+ * MQTT client's text that has them travels in a base64 header, and so is passed on. */
+static bool has_only_allowed_mqtt_characters(slice text)
 {
     for (uint32_t c; text.len > 0;) {
         text = slice_from(text, utf8_decode(text, &c));
@@ -67,7 +67,7 @@ static bool is_harmless(slice text)
 
 static void put_user_property(struct codec_out *lines, slice name, slice value)
 {
-    if (is_harmless(value)) {
+    if (has_only_allowed_mqtt_characters(value)) {
         codec_user_property_to_header(lines, name, value);
     } else {
         put_base64(lines, ESCAPED ":", name);
@@ -117,7 +117,7 @@ void mqtt_properties_read(slice properties, int64_t now_ms, struct codec_out *li
             put_user_property(lines, p.text, p.pair);
             break;
         case CODEC_MQTT_CONTENT_TYPE:
-            if (mqtt_fits_header(p.text) && is_harmless(p.text))
+            if (mqtt_fits_header(p.text) && has_only_allowed_mqtt_characters(p.text))
                 put_line(lines, SLICE_LIT(OWN "Content-Type"), p.text);
             else
                 put_base64_line(lines, OWN "Content-Type64:", p.text);
@@ -275,7 +275,7 @@ static void write_nmqtt_property(struct writer *w, slice name, slice value)
     if (slice_eq_str(name, "Property")) {
         write_escaped_pair(w, value);
     } else if (slice_eq_str(name, "Content-Type")) {
-        if (is_harmless(value))
+        if (has_only_allowed_mqtt_characters(value))
             write_once(w, CODEC_MQTT_CONTENT_TYPE, CODEC_MQTT_STRING, value, 0);
     } else if (slice_eq_str(name, "Content-Type64")) {
         write_decoded(w, CODEC_MQTT_CONTENT_TYPE, CODEC_MQTT_STRING, value);
@@ -305,7 +305,7 @@ void mqtt_properties_write(slice hdr, slice reply, bool stored, int64_t now_ms, 
     struct codec_headers parser = {.pos = 0};
     struct codec_headers_event e;
     slice value;
-    if (!is_harmless(reply))
+    if (!has_only_allowed_mqtt_characters(reply))
         reply = SLICE_EMPTY;
     if (reply.len == 0 && hdr.len > 0 && codec_headers_get_unchecked(hdr, SLICE_LIT(OWN "Reply"), &value))
         reply = value;
@@ -315,7 +315,8 @@ void mqtt_properties_write(slice hdr, slice reply, bool stored, int64_t now_ms, 
             continue;
         if (slice_starts(e.name, SLICE_LIT(OWN)))
             write_nmqtt_property(&w, slice_from(e.name, sizeof OWN - 1), e.value);
-        else if ((!stored || !is_storage_header(e.name)) && is_harmless(e.name) && is_harmless(e.value))
+        else if ((!stored || !is_storage_header(e.name)) && has_only_allowed_mqtt_characters(e.name) &&
+                 has_only_allowed_mqtt_characters(e.value))
             write_pair(&w, e.name, e.value);
     }
 }

@@ -11,8 +11,8 @@ bool mqtt_is_string(slice text)
            (text.len <= UINT16_MAX && memchr(text.ptr, 0, text.len) == NULL && utf8_valid(text));
 }
 
-/* Returns whether the subject's topic maps back to the same subject. Otherwise a stray slash makes it a
- * second spelling of the topic, which the permissions for the first spelling would not cover. */
+/* Returns whether the subject's topic maps back to the same subject. If not, the subject is a second spelling
+ * of that topic, with a stray slash, and could bypass the permissions for the usual spelling. */
 static bool is_canonical(slice subject)
 {
     uint8_t small[1024];

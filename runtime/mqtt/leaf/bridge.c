@@ -1,9 +1,10 @@
 /* Offers a cluster member's connection to its hub as a bridge for MQTT's forwarding queues
  * (mqtt/delivery/bridge.h).
  *
- * The hub learns of the leader's interest only over the leader's own connection. So a bridge advertises its
- * `_in` subjects, and once the leader has used those, the requests of the hub's follower too. A cluster whose
- * leader always has a connection therefore gets each request once. */
+ * The hub learns of the subscriptions of the leader of $MQTT_msgs only over that leader's own connection, so
+ * a bridge advertises its `_in` subjects itself. It advertises the subjects of the hub's queue requests only
+ * once the leader has sent through the bridge. That way a leader that always has its own connection does not
+ * get each request twice. */
 #include "fabric/leaf/leaf_private.h"
 #include "mqtt/delivery/bridge.h"
 #include "mqtt/delivery/edge.h"
@@ -16,20 +17,22 @@
 enum { OFFER, OUTGOING };
 static const char *const verbs[] = {"follow", "ack"};
 
-static slice bridge_delivery_wildcard(const struct leaf *f, char out[MQTT_BRIDGE_SUBJECT_MAX])
+static slice format_bridge_delivery_pattern(const struct leaf *f, char out[MQTT_BRIDGE_SUBJECT_MAX])
 {
-    return mqtt_bridge_wrap(SLICE_LIT(LEAF_MQTT_DELIVERY ">"), MQTT_BRIDGE_IN, f->mqtt.bridge.name, out);
+    return mqtt_bridge_put_name_in_subject(SLICE_LIT(LEAF_MQTT_DELIVERY ">"), MQTT_BRIDGE_IN,
+                                           f->mqtt.bridge.name, out);
 }
 
-static slice request_subject(const struct leaf *f, const char *verb, char out[MQTT_BRIDGE_SUBJECT_MAX])
+static slice format_queue_request_subject(const struct leaf *f, const char *verb,
+                                          char out[MQTT_BRIDGE_SUBJECT_MAX])
 {
     snprintf(out, MQTT_BRIDGE_SUBJECT_MAX, "$MQTT.queues.%.8s.%s", f->mqtt.bridge.own, verb);
     return slice_str(out);
 }
 
-/* This interest tells the hub that the cluster can read its forwarding queue. The hub would otherwise also
- * send stored messages directly, and this server's own leaf nodes would get them twice. */
-static slice domain_hello_subject(const struct leaf *f, char out[MQTT_BRIDGE_SUBJECT_MAX])
+/* Interest in this subject tells the hub that the cluster can read its forwarding queue. The hub would
+ * otherwise also send stored messages directly, and this server's own leaf nodes would get them twice. */
+static slice hub_leader_announcement_subject(const struct leaf *f, char out[MQTT_BRIDGE_SUBJECT_MAX])
 {
     snprintf(out, MQTT_BRIDGE_SUBJECT_MAX, MQTT_DOMAINS "%.8s", f->mqtt.bridge.own);
     return slice_str(out);
@@ -42,11 +45,11 @@ bool leaf_bridge_advertises(const struct leaf *f, slice subject)
     if (state == LEAF_BRIDGE_NONE || !slice_starts(subject, SLICE_LIT("$MQTT.")))
         return false;
     for (size_t i = 0; state == LEAF_BRIDGE_USED && i < countof(verbs); i++) {
-        if (slice_eq(subject, request_subject(f, verbs[i], room)))
+        if (slice_eq(subject, format_queue_request_subject(f, verbs[i], room)))
             return true;
     }
-    return slice_eq(subject, bridge_delivery_wildcard(f, room)) ||
-           slice_eq(subject, domain_hello_subject(f, room));
+    return slice_eq(subject, format_bridge_delivery_pattern(f, room)) ||
+           slice_eq(subject, hub_leader_announcement_subject(f, room));
 }
 
 /* ---- to the hub ---- */
@@ -58,7 +61,7 @@ static bool is_from_server_in_own_domain(const struct origin *from)
     return from->from == FROM_INTERNAL || from->from == FROM_ROUTE || from->from == FROM_GATEWAY;
 }
 
-/* [any loop] Only the messages of forwarding queues pass, and the connection's permissions apply to them. */
+/* [any loop] Passes only forwarding queue requests and deliveries, subject to the leaf's permissions. */
 static enum delivery_verdict send_to_hub(struct delivery_service *s, struct delivery *d, struct origin *from,
                                          struct message *m)
 {
@@ -67,12 +70,12 @@ static enum delivery_verdict send_to_hub(struct delivery_service *s, struct deli
     struct message out = *m;
     out.subject = mqtt_bridge_unwrap(m->subject, MQTT_BRIDGE_OUT, room);
     out.mapped_reply = SLICE_EMPTY;
-    const slice followed = mqtt_queue_request_domain(out.subject, out.reply);
+    const slice followed = mqtt_domain_of_queue_request(out.subject, out.reply);
     if (!is_from_server_in_own_domain(from) || from->imported ||
         (followed.len == 0 && !slice_starts(out.subject, SLICE_LIT(LEAF_MQTT_DELIVERY))))
         return DELIVERY_NO;
-    if (followed.len > 0) /* Replace the hub's alias, which the hub does not know. */
-        leaf_mqtt_get_peer_queue_address(f, room + (followed.ptr - out.subject.ptr));
+    if (followed.len > 0) /* The hub does not know its alias, so write its real domain hash. */
+        leaf_mqtt_get_unaliased_peer_hash(f, room + (followed.ptr - out.subject.ptr));
     struct origin bridge = {.from = FROM_INTERNAL, .self = s, .unrequested = from->unrequested};
     return delivery_send(d, &bridge, f->principal.account, &f->link.peer, &out) ? DELIVERY_YES : DELIVERY_NO;
 }
@@ -84,7 +87,7 @@ static void advertise_queue_request_subjects(struct leaf *f)
     char room[MQTT_BRIDGE_SUBJECT_MAX];
     f->mqtt.bridge.state = LEAF_BRIDGE_USED;
     for (size_t i = 0; i < countof(verbs); i++)
-        leaf_advertise_connection_interest(f, request_subject(f, verbs[i], room));
+        leaf_advertise_subject_to_peer(f, format_queue_request_subject(f, verbs[i], room));
 }
 
 bool leaf_bridge_handle_hub_message(struct leaf *f, struct delivery *d, const struct message *m)
@@ -92,8 +95,8 @@ bool leaf_bridge_handle_hub_message(struct leaf *f, struct delivery *d, const st
     char room[MQTT_BRIDGE_SUBJECT_MAX];
     if (!slice_starts(m->subject, SLICE_LIT("$MQTT.")))
         return false;
-    if (f->mqtt.bridge.state == LEAF_BRIDGE_NONE) /* The leader cannot tell which hub sent a request. */
-        return f->mqtt.has_alias && mqtt_queue_request_domain(m->subject, m->reply).len > 0;
+    if (f->mqtt.bridge.state == LEAF_BRIDGE_NONE) /* A hub with an alias gets its queue only by a bridge. */
+        return f->mqtt.has_alias && mqtt_domain_of_queue_request(m->subject, m->reply).len > 0;
     struct message in = *m;
     in.mapped_reply = SLICE_EMPTY;
     if (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) &&
@@ -103,9 +106,9 @@ bool leaf_bridge_handle_hub_message(struct leaf *f, struct delivery *d, const st
         if (f->mqtt.bridge.state != LEAF_BRIDGE_USED)
             advertise_queue_request_subjects(f);
     } else if (f->mqtt.bridge.state == LEAF_BRIDGE_USED &&
-               slice_eq(mqtt_queue_request_domain(m->subject, m->reply),
+               slice_eq(mqtt_domain_of_queue_request(m->subject, m->reply),
                         slice_make(f->mqtt.bridge.own, MQTT_NAME_HASH))) {
-        in.reply = mqtt_bridge_wrap(m->reply, MQTT_BRIDGE_OUT, f->mqtt.bridge.name, room);
+        in.reply = mqtt_bridge_put_name_in_subject(m->reply, MQTT_BRIDGE_OUT, f->mqtt.bridge.name, room);
     } else {
         return false;
     }
@@ -116,7 +119,7 @@ bool leaf_bridge_handle_hub_message(struct leaf *f, struct delivery *d, const st
 
 /* ---- the offer ---- */
 
-/* Names the bridge, and subscribes at the hub to its messages. Both last as long as the connection. */
+/* Names the bridge, and advertises its subjects to the hub. Both last as long as the connection. */
 static void open_bridge(struct leaf *f, const char hub[MQTT_NAME_HASH])
 {
     char room[MQTT_BRIDGE_SUBJECT_MAX];
@@ -127,24 +130,24 @@ static void open_bridge(struct leaf *f, const char hub[MQTT_NAME_HASH])
     leaf_mqtt_get_own_domain_hash(f, f->mqtt.bridge.own);
     f->mqtt.bridge.service.take = send_to_hub;
     f->mqtt.bridge.state = LEAF_BRIDGE_OPEN;
-    leaf_advertise_connection_interest(f, bridge_delivery_wildcard(f, room));
-    leaf_advertise_connection_interest(f, domain_hello_subject(f, room));
+    leaf_advertise_subject_to_peer(f, format_bridge_delivery_pattern(f, room));
+    leaf_advertise_subject_to_peer(f, hub_leader_announcement_subject(f, room));
     if (f->mqtt.has_alias)
         advertise_queue_request_subjects(f);
 }
 
-/* Subscribes for the bridge. Returns false if a subject is invalid. */
+/* Creates the bridge's subscription `which` unless it exists. Returns false if the subject is invalid. */
 static bool subscribe(struct leaf *f, size_t which, slice subject, slice queue)
 {
     if (f->mqtt.bridge.subs[which] != NULL)
         return true;
     struct sub *sub = sub_new(subject, queue, SLICE_EMPTY, (struct sub_target *)&f->mqtt.bridge.service);
     f->mqtt.bridge.subs[which] =
-        mqtt_insert_service(f->principal.account, &f->link.conn.loop->reader, sub, 0);
+        mqtt_insert_service_sub(f->principal.account, &f->link.conn.loop->reader, sub, 0);
     return f->mqtt.bridge.subs[which] != NULL;
 }
 
-void leaf_bridge_withdraw(struct leaf *f)
+void leaf_bridge_withdraw_offer(struct leaf *f)
 {
     for (size_t i = 0; i < countof(f->mqtt.bridge.subs); i++) {
         if (f->mqtt.bridge.subs[i] != NULL)
@@ -153,31 +156,34 @@ void leaf_bridge_withdraw(struct leaf *f)
     }
 }
 
-/* Returns whether this connection must serve as a bridge: the leader of $MQTT_msgs may run on another server,
- * or cannot tell this hub from the others. */
-static bool is_needed(const struct leaf *f)
+/* Returns whether this connection must serve as a bridge to its hub. It must if the leader of this side's
+ * $MQTT_msgs may run on a server other than this one, or if that leader cannot tell the hubs apart by domain.
+ */
+static bool must_act_as_bridge(const struct leaf *f)
 {
     return f->choice_group[0] != '\0' || f->mqtt.has_alias ||
            (f->link.peer.spoke && leaf_nodes_of(f)->options.may_extend_hub);
 }
 
-/* The hub's interest in MQTT_DOMAINS shows that its $MQTT_msgs has a leader. */
+/* Offers this connection as a bridge while the hub's $MQTT_msgs has a leader, which the hub's subscription
+ * below MQTT_DOMAINS shows. Returns false on allocation failure. */
 bool leaf_bridge_on_peer_interest_change(struct leaf *f, slice subject, bool gained)
 {
     char hub[MQTT_NAME_HASH], room[MQTT_BRIDGE_SUBJECT_MAX];
-    if (!slice_starts(subject, SLICE_LIT(MQTT_DOMAINS)) || !is_needed(f) ||
-        !leaf_mqtt_get_peer_queue_address(f, hub) ||
+    if (!slice_starts(subject, SLICE_LIT(MQTT_DOMAINS)) || !must_act_as_bridge(f) ||
+        !leaf_mqtt_get_unaliased_peer_hash(f, hub) ||
         !slice_eq(slice_from(subject, sizeof MQTT_DOMAINS - 1), slice_make(hub, sizeof hub)))
         return true;
     if (!gained) {
-        leaf_bridge_withdraw(f);
+        leaf_bridge_withdraw_offer(f);
         return true;
     }
     leaf_mqtt_get_peer_domain_hash(f, hub);
     if (f->mqtt.bridge.state == LEAF_BRIDGE_NONE)
         open_bridge(f, hub);
     if (!subscribe(f, OUTGOING,
-                   mqtt_bridge_wrap(SLICE_LIT("$MQTT.*.>"), MQTT_BRIDGE_OUT, f->mqtt.bridge.name, room),
+                   mqtt_bridge_put_name_in_subject(SLICE_LIT("$MQTT.*.>"), MQTT_BRIDGE_OUT,
+                                                   f->mqtt.bridge.name, room),
                    SLICE_EMPTY))
         return false;
     char domain[MQTT_NAME_HASH], group[MQTT_BRIDGE_NAME + MQTT_NAME_HASH + MQTT_BRIDGE_CLUSTER];

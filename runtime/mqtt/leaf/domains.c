@@ -17,15 +17,16 @@
 #define SITE_KEY    ",\"midge_mqtt_site\":\""
 #define STORE_KEY   ",\"midge_mqtt_store\":\""
 #define EXTENDS_KEY ",\"midge_mqtt_extends\":\""
-/* MQTT's request for the info of $MQTT_sess, without "$JS." and a domain. */
+/* The subject of the info request for $MQTT_sess, without "$JS." and a domain. */
 #define SESSIONS_INFO "API.STREAM.INFO.$MQTT_sess"
 
 /* The subjects of an edge server's streams, and of the PubAcks that show a takeover. */
 static const char *const wide_subjects[] = {"$MQTT.msgs.>", "$MQTT.rmsgs.>", "$MQTT.qos2.in.>", "$MQTT.out.>",
                                             "$MQTT.JSA.*.SP.*.*"};
 
-/* Returns whether another account imports the subject. The interest may then come from that account's stream,
- * whose per-filter subscriptions (mqtt/delivery/edge.h) do not reach this account. */
+/* Returns whether another account imports this subject of `wide_subjects`. If so, an edge server must keep
+ * advertising the whole subject to the hub, because the importer's sessions ask for their filters only in
+ * their own account (mqtt/delivery/edge.h). */
 static bool is_imported(const struct leaf *f, slice subject)
 {
     const struct accounts *all = accounts_now(f->link.params->accounts);
@@ -70,8 +71,9 @@ static bool is_mqtt_site(const struct leaf *f)
            has_local_mqtt_streams(f);
 }
 
-/* A single server announces its own name as that of its cluster. */
-bool leaf_mqtt_has_cluster_site(const struct leaf *f)
+/* Returns whether either end of the connection is a leaf cluster that is an MQTT site. A peer whose cluster
+ * name equals its server name is a single server. */
+bool leaf_mqtt_is_either_end_site_cluster(const struct leaf *f)
 {
     return (leaf_nodes_of(f)->options.mqtt_cluster_site && is_mqtt_site(f)) ||
            (f->link.dial == NULL && f->mqtt.site != 0 && f->cluster[0] != '\0' &&
@@ -87,8 +89,8 @@ void leaf_mqtt_get_own_domain_hash(const struct leaf *f, char hash[MQTT_NAME_HAS
         hash_name8(o->info.domain, hash);
 }
 
-/* Returns the domain to which the account maps MQTT's requests, or an empty slice. It lies in `out`. */
-static slice mapped_domain_of(const struct account *a, struct codec_out *out)
+/* Returns the domain to which the account maps MQTT's API requests, stored in `out`, or an empty slice. */
+static slice find_domain_in_api_mapping(const struct account *a, struct codec_out *out)
 {
     slice token, domain;
     if (!maps_jetstream_api(a) ||
@@ -103,9 +105,10 @@ static slice mapped_domain_of(const struct account *a, struct codec_out *out)
                : SLICE_EMPTY;
 }
 
-/* Returns false unless another server stores the sessions of this server's MQTT clients. An empty
- * default_js_domain stands for a hub without a domain. */
-static bool get_remote_session_domain_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
+/* Returns whether another server stores the sessions of this server's MQTT clients, and writes the hash of
+ * the domain that stores them. If the account's default_js_domain is empty, that is a hub without a domain.
+ */
+static bool find_domain_storing_sessions(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     SCOPED_OUT mapped = {.grow = array_grow_out};
@@ -118,7 +121,7 @@ static bool get_remote_session_domain_hash(const struct leaf *f, char hash[MQTT_
         domain = is_open ? domain : o->redirected_domains[i];
     }
     if (domain.len == 0)
-        domain = mapped_domain_of(f->principal.account, &mapped);
+        domain = find_domain_in_api_mapping(f->principal.account, &mapped);
     const bool is_remote = domain.len > 0 ? !slice_eq(domain, o->info.domain) : is_open;
     hash_name8(domain, hash);
     return o->serves_mqtt && is_remote;
@@ -143,13 +146,13 @@ static uint64_t parse_hash_after_json_key(slice json, const char *key)
     return n == MQTT_NAME_HASH ? get_u64(rest.ptr) : 0;
 }
 
-void leaf_mqtt_put_site(const struct leaf *f, struct codec_out *out)
+void leaf_mqtt_write_handshake_hash(const struct leaf *f, struct codec_out *out)
 {
     char hash[MQTT_NAME_HASH];
     if (is_mqtt_site(f)) {
         leaf_mqtt_get_own_domain_hash(f, hash);
         put_hash(out, SITE_KEY, hash);
-    } else if (f->link.dial != NULL && f->link.peer.spoke && get_remote_session_domain_hash(f, hash)) {
+    } else if (f->link.dial != NULL && f->link.peer.spoke && find_domain_storing_sessions(f, hash)) {
         put_hash(out, STORE_KEY, hash);
     }
     hash_name8(leaf_nodes_of(f)->options.info.domain, hash);
@@ -174,14 +177,14 @@ static bool is_either_end_an_mqtt_site(const struct leaf *f)
     return f->mqtt.site != 0 || is_mqtt_site(f);
 }
 
-static bool shares_domain(const struct leaf *f)
+static bool is_peer_in_own_domain(const struct leaf *f)
 {
     return leaf_rules_same_domain(leaf_rules_of(f)) && !is_either_end_an_mqtt_site(f);
 }
 
-/* Returns whether the message is a session record, a session's request to its queue, a staged message or a
- * PubAck of a store without a domain. Another such JetStream would mistake the message for its own. */
-static bool is_session_state_without_domain(const struct message *m)
+/* Returns whether the message is a session record, a queue request, a staged QoS 2 message or a PubAck of a
+ * JetStream without a domain. Another JetStream without a domain would mistake it for its own. */
+static bool is_domainless_session_message(const struct message *m)
 {
     char none[MQTT_NAME_HASH];
     slice domain;
@@ -205,8 +208,8 @@ static bool is_session_state_without_domain(const struct message *m)
 
 /* ---- forwarding queues ---- */
 
-/* Returns the name that tells a hub without a domain from the account's other hubs, or an empty slice. The
- * first hub needs none, and so keeps its queue if it is renamed or a remote is appended. */
+/* Returns the name that distinguishes a hub without a domain from the account's other hubs, or an empty
+ * slice. The first hub needs none, so it keeps its queue if it is renamed or remotes are added. */
 static slice alias_for_hub_without_domain(const struct leaf *f, slice domain)
 {
     const char *name = f->cluster[0] != '\0' ? f->cluster : f->name;
@@ -215,7 +218,7 @@ static slice alias_for_hub_without_domain(const struct leaf *f, slice domain)
     return needs_one && strcmp(name, f->server_id) != 0 ? slice_str(name) : SLICE_EMPTY;
 }
 
-/* A leaf node without a domain gets a forwarding queue only if it is a site, or several would share one. */
+/* Names the peer's forwarding queue. Leaf nodes with no domain or site get none, as they would share it. */
 void leaf_mqtt_set_domain(struct leaf *f, slice domain)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
@@ -241,7 +244,7 @@ bool leaf_mqtt_get_peer_domain_hash(const struct leaf *f, char hash[MQTT_NAME_HA
     return hash[0] != '\0';
 }
 
-bool leaf_mqtt_get_peer_queue_address(const struct leaf *f, char hash[MQTT_NAME_HASH])
+bool leaf_mqtt_get_unaliased_peer_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
 {
     if (!f->mqtt.has_alias)
         return leaf_mqtt_get_peer_domain_hash(f, hash);
@@ -249,7 +252,7 @@ bool leaf_mqtt_get_peer_queue_address(const struct leaf *f, char hash[MQTT_NAME_
     return true;
 }
 
-static slice domain_hello_subject(const char hash[MQTT_NAME_HASH], char out[MQTT_MARKER_MAX])
+static slice format_subject_of_domain_leader(const char hash[MQTT_NAME_HASH], char out[MQTT_MARKER_MAX])
 {
     snprintf(out, MQTT_MARKER_MAX, MQTT_DOMAINS "%.8s", hash);
     return slice_str(out);
@@ -262,15 +265,15 @@ static bool is_own_domain(const struct leaf *f, slice hash)
     return slice_eq(hash, slice_make(own, sizeof own));
 }
 
-/* Returns whether the peer can read a forwarding queue: its $MQTT_msgs then subscribes to MQTT_DOMAINS while
- * it has a leader. A Go server or an earlier release may have replaced the queue's original reader. */
-static bool peer_can_read_queue(struct leaf *f, struct delivery *d)
+/* Returns whether the peer can read a forwarding queue, which its $MQTT_msgs shows by subscribing to
+ * MQTT_DOMAINS. An existing queue proves nothing: an older or Go server may have replaced its reader. */
+static bool peer_can_read_forwarding_queue(struct leaf *f, struct delivery *d)
 {
     char hash[MQTT_NAME_HASH], room[MQTT_MARKER_MAX];
-    leaf_mqtt_get_peer_queue_address(f, hash);
-    const slice subject = domain_hello_subject(hash, room);
+    leaf_mqtt_get_unaliased_peer_hash(f, hash);
+    const slice subject = format_subject_of_domain_leader(hash, room);
     if (!f->mqtt.peer_follows) {
-        const struct sublist_result *r = delivery_match_nested(d, f->principal.account, subject);
+        const struct sublist_result *r = delivery_match_while_delivering(d, f->principal.account, subject);
         for (uint32_t i = 0; i < r->plain_count; i++) {
             if (leaf_of_sub(r->plain[i]) == f && slice_eq(sub_subject(r->plain[i]), subject))
                 f->mqtt.peer_follows = true;
@@ -279,22 +282,23 @@ static bool peer_can_read_queue(struct leaf *f, struct delivery *d)
     return f->mqtt.peer_follows && !leaf_denies_mqtt_queues(f, d);
 }
 
-static bool is_peer_served_by_forwarding_queue(struct leaf *f, struct delivery *d, slice reply)
+static bool peer_reads_forwarding_queue(struct leaf *f, struct delivery *d, slice reply)
 {
     char hash[MQTT_NAME_HASH];
     return leaf_mqtt_get_peer_domain_hash(f, hash) &&
            mqtt_has_marker_subscription(d, f->principal.account, MQTT_TARGET_DOMAIN, hash, reply) &&
-           peer_can_read_queue(f, d);
+           peer_can_read_forwarding_queue(f, d);
 }
 
-/* The leader may also be in the hub whose JetStream this server extends. */
-static bool may_own_msgs_stream_have_leader(const struct leaf *f, struct delivery *d)
+/* Returns false if $MQTT_msgs has no leader on this side, or in a hub whose JetStream this server extends.
+ * Returns true if deliveries are nested too deeply to look. */
+static bool may_local_msgs_stream_have_leader(const struct leaf *f, struct delivery *d)
 {
     bool found = false;
-    if (d->depth + 1 >= DELIVERY_DEPTH_MAX || mqtt_store_has_leader(d, f->principal.account))
+    if (d->depth + 1 >= DELIVERY_DEPTH_MAX || mqtt_msgs_has_leader(d, f->principal.account))
         return true;
     const struct sublist_result *r =
-        delivery_match_nested(d, f->principal.account, SLICE_LIT("$MQTT.msgs._"));
+        delivery_match_while_delivering(d, f->principal.account, SLICE_LIT("$MQTT.msgs._"));
     for (uint32_t i = 0; !found && i < r->plain_count; i++) {
         const struct leaf *hub = leaf_of_sub(r->plain[i]);
         found = hub != NULL && hub->is_extension && slice_eq_str(sub_subject(r->plain[i]), "$MQTT.msgs.>");
@@ -302,33 +306,37 @@ static bool may_own_msgs_stream_have_leader(const struct leaf *f, struct deliver
     return found;
 }
 
-/* Returns whether a write must not go to the peer because this side's $MQTT_msgs is unreachable. The marker
- * subscriptions vanish with the connection to the extended hub. The publisher retries until the stream is
- * back, and the queue would then bring the peer a second copy. */
+/* Returns whether this side's $MQTT_msgs is unreachable, because this server is cut off from the hub whose
+ * JetStream it extends. The stream then cannot announce its forwarding queue for the peer of `f`. A write
+ * must still not go to that peer directly: the publisher retries until the stream is back, and the queue
+ * would then give the peer a second copy. */
 static bool is_own_msgs_stream_unreachable(struct leaf *f, struct delivery *d, const struct origin *from,
                                            slice reply)
 {
     return f->mqtt.bridge.state != LEAF_BRIDGE_NONE && from->from <= FROM_INTERNAL &&
-           mqtt_write_id_from_reply(reply).len > 0 && leaf_may_extend_hub_jetstream(leaf_nodes_of(f)) &&
-           has_local_mqtt_streams(f) && !may_own_msgs_stream_have_leader(f, d);
+           mqtt_parse_publisher_id_and_number(reply).len > 0 &&
+           leaf_may_extend_hub_jetstream(leaf_nodes_of(f)) && has_local_mqtt_streams(f) &&
+           !may_local_msgs_stream_have_leader(f, d);
 }
 
-/* Returns whether to drop a leader's announcement (MQTT_HELLO), which is only for neighbouring domains. */
+/* Returns whether to drop an MQTT_HELLO instead of sending it to the peer. It is sent only if it comes from
+ * this domain's $MQTT_msgs, and the peer can read forwarding queues or shares this JetStream. */
 static bool should_drop_leader_announcement(struct leaf *f, struct delivery *d, slice from_domain)
 {
     char hash[MQTT_NAME_HASH];
     return !is_own_domain(f, from_domain) ||
-           (leaf_mqtt_get_peer_domain_hash(f, hash) ? !peer_can_read_queue(f, d)
+           (leaf_mqtt_get_peer_domain_hash(f, hash) ? !peer_can_read_forwarding_queue(f, d)
                                                     : !leaf_shares_jetstream(d, &f->link.peer));
 }
 
-/* Several streams may have the empty domain, so a request to a forwarding queue goes only to the peer that
- * the request names. A cluster's leader names its site only in requests that are sent over a bridge. */
-static bool should_drop_forwarding_queue_request(struct leaf *f, struct delivery *d,
-                                                 const struct origin *from, slice domain)
+/* Returns true if a request to a forwarding queue must not go to this peer. Only the peer whose hash the
+ * request names gets it, as several peers may have no domain. In two cases the request must also come from
+ * this connection's bridge: if the peer is a hub with an alias, and if this server's cluster is a site. */
+static bool should_drop_queue_request(struct leaf *f, struct delivery *d, const struct origin *from,
+                                      slice domain)
 {
     char hash[MQTT_NAME_HASH];
-    if (!leaf_mqtt_get_peer_queue_address(f, hash))
+    if (!leaf_mqtt_get_unaliased_peer_hash(f, hash))
         return !leaf_shares_jetstream(d, &f->link.peer);
     const bool needs_bridge =
         f->mqtt.has_alias || (is_mqtt_site(f) && leaf_nodes_of(f)->options.mqtt_cluster_site);
@@ -341,9 +349,9 @@ static bool handle_peer_leader_announcement(struct leaf *f, struct delivery *d, 
     char hash[MQTT_NAME_HASH], room[MQTT_MARKER_MAX];
     struct message_sizes sizes;
     if (!leaf_mqtt_get_peer_domain_hash(f, hash) || !slice_eq(m->data, slice_make(hash, sizeof hash)))
-        return !shares_domain(f);
+        return !is_peer_in_own_domain(f);
     leaf_mqtt_get_own_domain_hash(f, hash);
-    struct message greeting = {.subject = domain_hello_subject(hash, room), .data = m->data};
+    struct message greeting = {.subject = format_subject_of_domain_leader(hash, room), .data = m->data};
     message_sizes(&greeting, &sizes);
     delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, f->principal.account, &greeting);
     return true;
@@ -351,9 +359,9 @@ static bool handle_peer_leader_announcement(struct leaf *f, struct delivery *d, 
 
 /* ---- interest ---- */
 
-/* Returns whether interest in the subject may only cross within one JetStream (fabric/leaf/leaf_extension.c).
- * The marker subscriptions for accounts cross every connection within a domain. */
-static bool is_only_for_shared_jetstream(slice subject)
+/* Returns whether interest in the subject may cross only a connection that extends a hub's JetStream
+ * (fabric/leaf/leaf_extension.c). That holds for bridges, and for markers other than MQTT_TARGET_ACCOUNT. */
+static bool needs_shared_jetstream(slice subject)
 {
     return slice_starts(subject, SLICE_LIT(MQTT_BRIDGES)) ||
            mqtt_bridge_name_in_subject(subject, MQTT_BRIDGE_OUT).len > 0 ||
@@ -367,38 +375,39 @@ static bool may_share_sessions_with_peer(const struct leaf *f)
                                       SLICE_LIT(MQTT_HELLO), SLICE_EMPTY);
 }
 
-/* A user who may not call the API can share sessions only once the system account has connected too. The peer
- * resends its interest only on a new connection, so this closes the present one then. */
-static void reconnect_once_sessions_may_be_shared(void *leaf)
+/* If the leaf user may not use the JetStream API, the two ends may share MQTT sessions only once the system
+ * account has connected too. This polls for that, and then closes the connection, because only a reconnect
+ * makes the peer resend the interest that leaf_mqtt_refuses_interest has refused. */
+static void reconnect_once_sessions_allowed(void *leaf)
 {
     struct leaf *f = leaf;
     struct net_loop *l = f->link.conn.loop;
     if (may_share_sessions_with_peer(f))
         link_close(&f->link, "Client Closed");
     else
-        net_arm(l, &f->hub_timer, l->now + NS_PER_SECOND, reconnect_once_sessions_may_be_shared, f);
+        net_arm(l, &f->hub_timer, l->now + NS_PER_SECOND, reconnect_once_sessions_allowed, f);
 }
 
 bool leaf_mqtt_refuses_interest(struct leaf *f, slice subject)
 {
-    if (!is_only_for_shared_jetstream(subject) || (f->is_extension && may_share_sessions_with_peer(f)))
+    if (!needs_shared_jetstream(subject) || (f->is_extension && may_share_sessions_with_peer(f)))
         return false;
     if (f->is_extension)
-        reconnect_once_sessions_may_be_shared(f);
+        reconnect_once_sessions_allowed(f);
     return true;
 }
 
 static bool should_hide_interest_from_peer(const struct leaf *f, slice subject)
 {
     if (slice_starts(subject, SLICE_LIT(MQTT_FORWARDED)))
-        return !shares_domain(f);
+        return !is_peer_in_own_domain(f);
     if (slice_starts(subject, SLICE_LIT(MQTT_DOMAINS)))
         return !is_own_domain(f, slice_from(subject, sizeof MQTT_DOMAINS - 1));
     /* A leaf node that sees this subscription of the hub waits for sync replies. So it is hidden if the
      * permissions would withhold them. */
     if (slice_eq_str(subject, MQTT_SYNC "hub"))
         return !leaf_rules_to_peer(leaf_rules_of(f), subject, SLICE_EMPTY, SLICE_EMPTY);
-    if (!leaf_nodes_of(f)->options.mqtt_edge || f->mqtt.peer_serves || shares_domain(f))
+    if (!leaf_nodes_of(f)->options.mqtt_edge || f->mqtt.peer_serves || is_peer_in_own_domain(f))
         return false;
     for (size_t i = 0; i < countof(wide_subjects); i++) {
         if (slice_eq_str(subject, wide_subjects[i]))
@@ -407,11 +416,11 @@ static bool should_hide_interest_from_peer(const struct leaf *f, slice subject)
     return false;
 }
 
-uint64_t leaf_mqtt_interest_to_peer(const struct leaf *f, slice subject, slice queue, uint64_t count)
+uint64_t leaf_mqtt_sub_count_to_advertise(const struct leaf *f, slice subject, slice queue, uint64_t count)
 {
     if (count == 0 && queue.len == 0)
         count = leaf_bridge_advertises(f, subject);
-    if (count == 0 || (!f->is_extension && is_only_for_shared_jetstream(subject)))
+    if (count == 0 || (!f->is_extension && needs_shared_jetstream(subject)))
         return 0;
     return queue.len == 0 && should_hide_interest_from_peer(f, subject) ? 0 : count;
 }
@@ -420,7 +429,7 @@ uint64_t leaf_mqtt_interest_to_peer(const struct leaf *f, slice subject, slice q
 
 /* Detects that the peer serves MQTT sessions from this edge server's streams, and then advertises their wide
  * subjects. Each login saves a session record, and a server with connected sessions pings their queues. */
-static void detect_peer_using_local_sessions(struct leaf *f, const struct message *m)
+static void detect_peer_storing_sessions_here(struct leaf *f, const struct message *m)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
     char hash[8];
@@ -438,22 +447,23 @@ static void detect_peer_using_local_sessions(struct leaf *f, const struct messag
         leaf_advertise(f, slice_str(wide_subjects[i]));
 }
 
-bool leaf_mqtt_stops(struct leaf *f, struct delivery *d, const struct origin *from, const struct message *m)
+bool leaf_mqtt_must_drop(struct leaf *f, struct delivery *d, const struct origin *from,
+                         const struct message *m)
 {
     char node[8];
     if (slice_eq_str(m->subject, MQTT_HELLO))
         return should_drop_leader_announcement(f, d, m->data);
-    if (mqtt_queue_request_domain(m->subject, m->reply).len > 0)
-        return should_drop_forwarding_queue_request(f, d, from,
-                                                    mqtt_queue_request_domain(m->subject, m->reply));
-    /* The peer gets direct copies, so deliveries from its old forwarding queue would be duplicates. */
+    if (mqtt_domain_of_queue_request(m->subject, m->reply).len > 0)
+        return should_drop_queue_request(f, d, from, mqtt_domain_of_queue_request(m->subject, m->reply));
+    /* A peer that may not use forwarding queues gets stored messages directly. A queue that it opened earlier
+     * would deliver them a second time. */
     if (slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) && leaf_denies_mqtt_queues(f, d))
         return true;
     if (mqtt_topic_of_stored_subject(m->subject).len > 0)
-        return is_peer_served_by_forwarding_queue(f, d, m->reply) ||
+        return peer_reads_forwarding_queue(f, d, m->reply) ||
                is_own_msgs_stream_unreachable(f, d, from, m->reply) ||
-               (slice_starts(m->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)) && !shares_domain(f));
-    if (is_session_state_without_domain(m) && is_either_end_an_mqtt_site(f) &&
+               (slice_starts(m->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)) && !is_peer_in_own_domain(f));
+    if (is_domainless_session_message(m) && is_either_end_an_mqtt_site(f) &&
         !leaf_shares_jetstream(d, &f->link.peer))
         return true;
     if (slice_starts(reply_prefix_strip(m->subject), SLICE_LIT(MQTT_SYNC))) {
@@ -462,16 +472,17 @@ bool leaf_mqtt_stops(struct leaf *f, struct delivery *d, const struct origin *fr
                !slice_starts(slice_from(m->subject, sizeof MQTT_SYNC - 1), slice_make(node, sizeof node));
     }
     return slice_starts(m->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)) &&
-           slice_starts(m->subject, SLICE_LIT("$MQTT.rmsgs.")) && !shares_domain(f);
+           slice_starts(m->subject, SLICE_LIT("$MQTT.rmsgs.")) && !is_peer_in_own_domain(f);
 }
 
 /* A sync message has not been checked against the allow lists under its own subject. So only MQTT's sync
  * service gets it, and no mapping, client or other server. */
-bool leaf_mqtt_take(struct leaf *f, struct delivery *d, struct origin *from, struct message *m)
+bool leaf_mqtt_consume_hello_or_sync(struct leaf *f, struct delivery *d, struct origin *from,
+                                     struct message *m)
 {
     if (slice_eq_str(m->subject, MQTT_HELLO))
         return handle_peer_leader_announcement(f, d, m);
-    detect_peer_using_local_sessions(f, m);
+    detect_peer_storing_sessions_here(f, m);
     if (!slice_starts(reply_prefix_strip(m->subject), SLICE_LIT(MQTT_SYNC)))
         return false;
     const struct sublist_result *r = delivery_match(d, f->principal.account, m->subject);
@@ -490,10 +501,10 @@ static void warn_that_peer_sessions_miss_messages(struct leaf *f)
 {
     size_t at = 0;
     if (f->at == NULL || f->link.conn.loop->stopping ||
-        is_peer_served_by_forwarding_queue(f, delivery_on(f->link.params->delivery, f->link.conn.loop),
-                                           SLICE_EMPTY) ||
+        peer_reads_forwarding_queue(f, delivery_on(f->link.params->delivery, f->link.conn.loop),
+                                    SLICE_EMPTY) ||
         f->principal.account->streams == 0 || f->is_extension ||
-        (shares_domain(f) && leaf_nodes_of(f)->options.info.domain.len > 0))
+        (is_peer_in_own_domain(f) && leaf_nodes_of(f)->options.info.domain.len > 0))
         return;
     for (const struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;) {
         if (slice_starts(sub_subject(sub), SLICE_LIT("$MQTT.msgs."))) {
@@ -509,5 +520,5 @@ static void warn_that_peer_sessions_miss_messages(struct leaf *f)
 void leaf_mqtt_close(struct leaf *f)
 {
     warn_that_peer_sessions_miss_messages(f);
-    leaf_bridge_withdraw(f);
+    leaf_bridge_withdraw_offer(f);
 }

@@ -11,7 +11,8 @@
 #include <midge/subject.h>
 #include <stdio.h>
 
-/* In the stored copy of a mapped message, this header holds the hash of the side that published it. */
+/* When a subject mapping applies to a leaf peer's message, the stored copy gets this header with the hash of
+ * the peer's name or cluster. The copy is then not sent back to that peer. */
 #define MAPPED_FROM "Nmqtt-Mapped-From"
 
 static bool is_delivery(const struct message *m)
@@ -19,8 +20,8 @@ static bool is_delivery(const struct message *m)
     return slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) && m->shown.len > 0;
 }
 
-/* Returns the message in the form that the permissions check: `m`, or a modified clone in `room`. */
-static const struct message *unwrap(const struct message *m, struct message *room)
+/* Returns the message to check permissions on: `m`, or a copy in `room` without the retained sync prefix. */
+static const struct message *without_sync_prefix(const struct message *m, struct message *room)
 {
     if (!slice_starts(m->subject, SLICE_LIT(MQTT_SYNC)) ||
         !slice_starts(slice_from(m->subject, MQTT_SYNC_PREFIX), SLICE_LIT("$MQTT.rmsgs.")))
@@ -38,42 +39,43 @@ static slice peer_name_hash(const struct leaf *f, char hash[MQTT_NAME_HASH])
     return slice_make(hash, MQTT_NAME_HASH);
 }
 
-static bool reads_peer_queue(const struct leaf *f, struct delivery *d)
+static bool do_we_read_peers_forwarding_queue(const struct leaf *f, struct delivery *d)
 {
     char hash[MQTT_NAME_HASH];
     return leaf_mqtt_get_peer_domain_hash(f, hash) &&
            mqtt_has_marker_subscription(d, f->principal.account, MQTT_TARGET_FOLLOWED, hash, SLICE_EMPTY);
 }
 
-/* Returns whether the peer's MQTT publishers write to a stream on this side, so that mapped copies can be
- * made from those writes. An empty domain proves nothing: a peer that only forwards writes has one too. */
-static bool is_peer_writing_to_local_stream(const struct leaf *f, struct delivery *d)
+/* Returns whether the peer's MQTT publishers write to this side's $MQTT_msgs. This server can then derive the
+ * copies on mapped subjects from those writes. Unless the peer has named this server's non-empty domain in
+ * its handshake, that stream must have a leader or a relay on this side. */
+static bool peer_writes_to_local_mqtt_msgs(const struct leaf *f, struct delivery *d)
 {
     return (f->mqtt.is_guest && leaf_nodes_of(f)->options.info.domain.len > 0) ||
-           ((f->mqtt.is_guest || f->is_extension) && mqtt_store_has_leader_or_relay(d, f->principal.account));
+           ((f->mqtt.is_guest || f->is_extension) && mqtt_msgs_has_leader_or_relay(d, f->principal.account));
 }
 
-/* Provides a stored copy for the peer's live message, which a mapping has taken to another subject than its
- * own stored copy. Returns whether there will be one. Every server of a leaf cluster gets the live message,
- * and the one that the hub has chosen makes the copy (fabric/leaf/leaf_choice.c). */
-static bool ensure_stored_copy_of_mapped_message(const struct leaf *f, struct delivery *d,
-                                                 const struct origin *from, const struct message *m)
+/* A mapping may apply to a peer's live message but not to its stored copy, which has another subject. This
+ * function then stores a copy on the mapped subject, and returns whether there will be one. In a leaf cluster
+ * every server gets the message, and the one that the hub has chosen copies it (fabric/leaf/leaf_choice.c).
+ */
+static bool store_copy_of_mapped_message(const struct leaf *f, struct delivery *d, const struct origin *from,
+                                         const struct message *m)
 {
     char hash[MQTT_NAME_HASH], line[sizeof MAPPED_FROM + MQTT_NAME_HASH + 3];
-    if (is_peer_writing_to_local_stream(
-            f, d)) /* The copy is made from the peer's write, except on "$" subjects. */
+    if (peer_writes_to_local_mqtt_msgs(f, d)) /* The peer's write causes the copy, except on "$" subjects. */
         return m->subject.ptr[0] != '$';
     if (from->choice == HUB_CHOSE_OTHER)
         return mqtt_relay_exists(d, f->principal.account);
     if (!from->mapped || (f->choice_group[0] != '\0' && from->choice != HUB_CHOSE_THIS))
         return false;
     snprintf(line, sizeof line, MAPPED_FROM ":%.*s\r\n", LOG_SLICE(peer_name_hash(f, hash)));
-    return mqtt_relay_copy_of_live_message(d, f->principal.account, m, slice_str(line),
-                                           from->choice == HUB_CHOSE_THIS);
+    return mqtt_relay_live_message(d, f->principal.account, m, slice_str(line),
+                                   from->choice == HUB_CHOSE_THIS);
 }
 
-/* Appends the header lines of a stored message's mapped copy. Its ID names the original, so $MQTT_msgs stores
- * the copy once, however often the peer resends the original. */
+/* Appends the header lines of a stored message's mapped copy. The copy's message ID is derived from the
+ * original's, so $MQTT_msgs stores the copy once, however often the peer resends the original. */
 static void put_mapped_copy_headers(const struct leaf *f, const struct message *m, struct byte_buf *out)
 {
     char hash[MQTT_NAME_HASH];
@@ -81,7 +83,7 @@ static void put_mapped_copy_headers(const struct leaf *f, const struct message *
     buf_slice(out, SLICE_LIT(MAPPED_FROM ":"));
     buf_slice(out, peer_name_hash(f, hash));
     if (!codec_headers_get_unchecked(m->hdr, SLICE_LIT("Nats-Msg-Id"), &id))
-        id = mqtt_write_id_from_reply(m->reply);
+        id = mqtt_parse_publisher_id_and_number(m->reply);
     if (id.len > 0) {
         buf_slice(out, SLICE_LIT("\r\nNats-Msg-Id:mapped-"));
         buf_slice(out, id);
@@ -89,10 +91,11 @@ static void put_mapped_copy_headers(const struct leaf *f, const struct message *
     buf_slice(out, SLICE_LIT("\r\n"));
 }
 
-/* Stores the copy for a mapped subject when a peer with its sessions in this domain writes to $MQTT_msgs. The
- * peer retries that write after a failure, unlike the live message. A write that results from the peer's own
- * mapping needs no copy. The PubAck must wait for the copy, so `m` gets a new reply subject, which lies in
- * `held`. Returns false if the caller must drop `m`, so that the peer retries. */
+/* Handles a peer's write to this domain's $MQTT_msgs. If a subject mapping here changes the topic, this
+ * stores a second copy on the mapped topic, unless the write is itself such a copy. It copies the write and
+ * not the live message, because the peer retries only the write. The PubAck must wait for the copy, so `m`
+ * gets a new reply subject, which is stored in `held`. Returns false if the caller must drop `m`, so that the
+ * peer retries. */
 static bool store_mapped_copy_of_peer_write(const struct leaf *f, struct delivery *d, slice sent,
                                             struct message *m, struct mqtt_held_ack *held)
 {
@@ -103,11 +106,12 @@ static bool store_mapped_copy_of_peer_write(const struct leaf *f, struct deliver
         return true;
     const slice mapped = delivery_mapped(d, m->share, topic, d->depth + 1);
     if (mapped.len == 0 || mqtt_copy_follows_mapping(m->share, topic, mapped) ||
-        !is_peer_writing_to_local_stream(f, d) ||
-        codec_headers_get_unchecked(m->hdr, SLICE_LIT(MAPPED_FROM), &unused) || reads_peer_queue(f, d))
+        !peer_writes_to_local_mqtt_msgs(f, d) ||
+        codec_headers_get_unchecked(m->hdr, SLICE_LIT(MAPPED_FROM), &unused) ||
+        do_we_read_peers_forwarding_queue(f, d))
         return true;
-    /* Each server of a leaf cluster gets the write, and only the stream's leader stores it. */
-    if (f->choice_group[0] != '\0' && !mqtt_store_leads_here(d, f->principal.account))
+    /* Each server of a leaf cluster gets the peer's write, and only the leader of $MQTT_msgs stores it. */
+    if (f->choice_group[0] != '\0' && !mqtt_msgs_has_local_leader(d, f->principal.account))
         return false;
     const bool is_awaited = mqtt_copy_is_confirmed(m->reply);
     SCOPED_BUF lines = {0};
@@ -120,8 +124,8 @@ static bool store_mapped_copy_of_peer_write(const struct leaf *f, struct deliver
     if (lines.failed)
         link_log(&f->link, LOG_WRN, "MQTT sessions may miss a mapped message: out of memory");
     else /* The relay warns if it cannot take the copy. */
-        (void)mqtt_relay_copy_of_stored_message(d, f->principal.account, &copy, buf_view(&lines),
-                                                is_awaited ? held : NULL);
+        (void)mqtt_relay_stored_message(d, f->principal.account, &copy, buf_view(&lines),
+                                        is_awaited ? held : NULL);
     if (held->instead.len > 0) {
         m->reply = held->instead;
         m->mapped_reply = SLICE_EMPTY;
@@ -129,8 +133,8 @@ static bool store_mapped_copy_of_peer_write(const struct leaf *f, struct deliver
     return !held->is_refused;
 }
 
-/* A mapped copy of the peer's own message must not be sent back to the peer. */
-static bool was_mapped_from_peer(const struct leaf *f, slice hdr)
+/* Returns whether `hdr` marks a stored copy of the peer's own message, which must not go back to it. */
+static bool was_mapped_from_this_peers_msg(const struct leaf *f, slice hdr)
 {
     char hash[MQTT_NAME_HASH];
     slice side;
@@ -152,11 +156,12 @@ static void ack_mapped_mqtt_publish(struct delivery *d, const struct leaf *f, st
     from->capture = NULL;
 }
 
-bool leaf_mqtt_after_subject_mapping(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
-                                     struct message *m)
+bool leaf_mqtt_ack_mapped_and_check_copy(struct leaf *f, struct delivery *d, struct origin *from, slice sent,
+                                         struct message *m)
 {
     const bool lacks_copy = mqtt_copy_exists(from, m) &&
-                            !mqtt_copy_follows_mapping(m->share, sent, m->subject) && !reads_peer_queue(f, d);
+                            !mqtt_copy_follows_mapping(m->share, sent, m->subject) &&
+                            !do_we_read_peers_forwarding_queue(f, d);
     if (from->capture != NULL && !slice_eq(sent, m->subject))
         ack_mapped_mqtt_publish(d, f, from, m);
     return lacks_copy;
@@ -166,8 +171,7 @@ void leaf_mqtt_publish(struct leaf *f, struct delivery *d, struct origin *from, 
                        bool lacks_copy)
 {
     struct mqtt_held_ack held;
-    if (lacks_copy &&
-        (leaf_frame_has_targets_to_check(from) || !ensure_stored_copy_of_mapped_message(f, d, from, m)))
+    if (lacks_copy && (leaf_frame_has_referral(from) || !store_copy_of_mapped_message(f, d, from, m)))
         from->mqtt_copy = MQTT_COPY_NONE;
     if (store_mapped_copy_of_peer_write(f, d, sent, m, &held))
         leaf_publish(f, d, from, sent, m);
@@ -175,12 +179,12 @@ void leaf_mqtt_publish(struct leaf *f, struct delivery *d, struct origin *from, 
 
 /* ---- to the peer ---- */
 
-/* Returns whether the peer has subscribed to exactly this subject, as the owner of a consumer does, or is the
- * bridge to that owner. */
+/* Returns whether the peer has a literal subscription on this deliver subject, as the server of the
+ * consumer's MQTT session has, or is the bridge to that server. */
 static bool has_literal_subscription(struct delivery *d, struct leaf *f, struct account *a, slice subject)
 {
     bool found = false;
-    const struct sublist_result *r = delivery_match_nested(d, a, subject);
+    const struct sublist_result *r = delivery_match_while_delivering(d, a, subject);
     for (uint32_t i = 0; !found && i < r->plain_count; i++)
         found = leaf_of_sub(r->plain[i]) == f &&
                 (slice_eq(sub_subject(r->plain[i]), subject) ||
@@ -236,15 +240,15 @@ static bool send_parts(struct delivery *d, struct origin *from, struct account *
     return sent;
 }
 
-bool leaf_mqtt_send(struct delivery *d, struct origin *from, struct account *a,
-                    const struct delivery_frame *to, struct message *m)
+bool leaf_mqtt_try_send_to_peer(struct delivery *d, struct origin *from, struct account *a,
+                                const struct delivery_frame *to, struct message *m)
 {
     struct leaf *f = leaf_of(link_of_peer(to->peer));
     struct message unwrapped;
-    if (leaf_mqtt_stops(f, d, from, m) ||
-        (mqtt_topic_of_stored_subject(m->subject).len > 0 && was_mapped_from_peer(f, m->hdr)))
+    if (leaf_mqtt_must_drop(f, d, from, m) ||
+        (mqtt_topic_of_stored_subject(m->subject).len > 0 && was_mapped_from_this_peers_msg(f, m->hdr)))
         return false;
-    bool allowed = leaf_peer_may_receive(d, a, to, unwrap(m, &unwrapped));
+    bool allowed = leaf_peer_may_receive(d, a, to, without_sync_prefix(m, &unwrapped));
     if (allowed && part_size(f, m) > 0)
         return send_parts(d, from, a, to, m, part_size(f, m));
     if (is_delivery(m) && !(allowed && leaf_peer_takes_size(f, m)))
@@ -256,12 +260,12 @@ bool leaf_mqtt_send(struct delivery *d, struct origin *from, struct account *a,
 
 /* ---- from the peer ---- */
 
-bool leaf_mqtt_admit(struct leaf *f, struct delivery *d, struct origin *from, struct message *m,
-                     struct placeholder *room)
+bool leaf_mqtt_authorize_inbound(struct leaf *f, struct delivery *d, struct origin *from, struct message *m,
+                                 struct placeholder *room)
 {
     struct message unwrapped;
-    if (leaf_is_within_max_payload(f, m) && leaf_may_send(f, unwrap(m, &unwrapped)))
-        return !leaf_mqtt_take(f, d, from, m);
+    if (leaf_is_within_max_payload(f, m) && leaf_may_send(f, without_sync_prefix(m, &unwrapped)))
+        return !leaf_mqtt_consume_hello_or_sync(f, d, from, m);
     if (!is_delivery(m) || f->link.conn.closing)
         return false;
     *m = *placeholder_make(room, m);

@@ -1,8 +1,8 @@
-/* Stores the messages whose MQTT publisher waits for this stream (mqtt/delivery/capture_request.h): in that
- * publisher's order, and once.
+/* Stores the messages whose MQTT publisher awaits this stream's PubAck (mqtt/delivery/capture_request.h).
+ * Each is stored once, and in its publisher's order.
  *
- * The leader refuses a message unless the previous one has arrived or been acknowledged. A new leader lacks
- * the publishers' message numbers, and then only the message ID recognizes a repeat. */
+ * The leader refuses a message unless the publisher's previous one has arrived or been acknowledged. A new
+ * leader does not know the publishers' message numbers, so it detects a retry only by the message ID. */
 #include "mqtt/delivery/capture_request.h"
 #include "mqtt/queues/numbers.h"
 #include "jetstream/node/hosted/hosted.h"
@@ -14,7 +14,7 @@
 
 enum { ID_LINE_SIZE = sizeof ID_LINE + MQTT_CAPTURE_ID + 1, HEADERS_MAX = 65535 };
 
-static struct table *get_publisher_sequence_table(struct hosted_stream *h, int64_t now)
+static struct table *get_message_numbers_by_publisher(struct hosted_stream *h, int64_t now)
 {
     struct mqtt_writers *p = &h->mqtt.publishers;
     if (h->mqtt.led_since != h->role.led_since) {
@@ -40,21 +40,21 @@ static bool may_add_message_id(const struct hosted_stream *h, const struct strea
            hdr <= HEADERS_MAX && (most < 0 || hdr + m->data.len <= (size_t)most);
 }
 
-static void ask_publisher_to_repeat(struct hosted_stream *h, slice reply)
+static void reply_out_of_order(struct hosted_stream *h, slice reply)
 {
     const slice error =
         SLICE_LIT("{\"error\":{\"code\":503,\"err_code\":10008,\"description\":\"" QUEUE_OUT_OF_ORDER "\"}}");
     js_shard_send(h->shard, h->account, &(struct js_outgoing){.to = reply, .data = error});
 }
 
-bool hosted_capture_publish(struct hosted_stream *h, struct stream_publish *p, slice id, int64_t now)
+bool hosted_store_captured_message(struct hosted_stream *h, struct stream_publish *p, slice id, int64_t now)
 {
     struct stream_message *m = &p->message;
     struct queue_order order;
     struct byte_buf hdr = {0};
     if (!hosted_stream_leads(h) || !queue_order_read(m->reply, &order))
         return stream_publish(h->engine, p, now);
-    struct table *numbers = get_publisher_sequence_table(h, now);
+    struct table *numbers = get_message_numbers_by_publisher(h, now);
     const enum queue_number number = queue_numbers_check(numbers, &order);
     if (id.len > 0 && may_add_message_id(h, m)) {
         buf_slice(&hdr, slice_first(m->hdr, m->hdr.len - 2));
@@ -65,7 +65,7 @@ bool hosted_capture_publish(struct hosted_stream *h, struct stream_publish *p, s
     }
     bool taken = true;
     if (hdr.failed || (number == QUEUE_NUMBER_OTHER && !order.is_first))
-        ask_publisher_to_repeat(h, m->reply);
+        reply_out_of_order(h, m->reply);
     else if ((taken = stream_publish(h->engine, p, now)) && number != QUEUE_NUMBER_REPEATED)
         queue_numbers_note(numbers, &order);
     buf_free(&hdr);

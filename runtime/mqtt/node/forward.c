@@ -1,14 +1,14 @@
-/* Lets the leader of $MQTT_msgs follow its *sources*: the $MQTT_msgs of each neighbouring domain, and of each
- * account whose messages or responses reach this one through an import.
+/* Lets the leader of $MQTT_msgs *follow*, that is copy from, the $MQTT_msgs of each neighbouring domain, and
+ * of each account whose messages or responses it imports. A struct source is one followed stream.
  *
- * The leader opens a forwarding queue in each source (mqtt/queues/wire.h), stores what that delivers, and
- * acknowledges it once it is durable here. The queue's position is the only stored state. So a new leader can
- * store the last window of messages again, and only those of QoS 2 have an ID that prevents it.
+ * The leader opens a forwarding queue in each followed stream (mqtt/queues/wire.h), stores the deliveries,
+ * and acknowledges them once they are durable here. Only the queue's position is stored. So a new leader can
+ * store the unacknowledged messages twice, except those of QoS 2, which have a message ID.
  *
- * A follower polls with its last ack, which the source refuses if it no longer knows the ticket. Following
- * again repairs every fault. Domains find each other by MQTT_HELLO, and by each other's queues. The
- * leader of a leaf cluster finds its hubs by their bridges (mqtt/delivery/bridge.h), and reaches them through
- * those. */
+ * The leader polls by repeating its last ack, which is refused if the queue's ticket is no longer valid.
+ * After any fault it opens the queue again. Domains discover each other by MQTT_HELLO, and by each other's
+ * queues. The leader in a leaf cluster discovers and reaches its hubs through bridges
+ * (mqtt/delivery/bridge.h). */
 #include "account/accounts.h"
 #include "account/share.h"
 #include "base/list.h"
@@ -27,14 +27,14 @@
 #include <stdio.h>
 
 #define POLL        (2 * NS_PER_SECOND)
-#define HELLO_APART (30 * NS_PER_SECOND) /* between MQTT_HELLOs, once a neighbour is known */
-#define KNOWN_AFTER (10 * NS_PER_SECOND) /* the age at which a domain gets MQTT_TARGET_KNOWN */
+#define HELLO_APART (30 * NS_PER_SECOND) /* the interval of MQTT_HELLO once another domain is known */
+#define KNOWN_AFTER (10 * NS_PER_SECOND) /* the age at which a forwarding queue becomes MQTT_TARGET_KNOWN */
 
 enum {
     SOURCES_MAX = 65536,
     TOKEN = 22,
     INBOX = sizeof QUEUES_INBOX - 1 + TOKEN,
-    /* The bytes in flight allowed: from all queues together, and from each one at least and at most. */
+    /* Flow control, in bytes: the total for all followed queues, and the least and most for one. */
     WINDOWS = 32 << 20,
     WINDOW_MIN = 128 << 10,
     WINDOW_MAX = 2 << 20,
@@ -51,18 +51,18 @@ struct source {
     struct table_item item; /* Must be the first member. The key is `target`. */
     struct table_item by_ticket;
     struct source *next_busy;
-    struct account *account; /* a reference to the source's account; NULL for a domain */
-    struct sub *subs[3];     /* the subscriptions in that account: for deliveries, replies and MQTT_HELLO */
-    uint64_t ticket;         /* names the open queue; 0: it has to be opened */
-    uint64_t taken;          /* The messages up to this sequence of the source are stored or proposed here. */
-    uint32_t copies_taken;   /* how many copies of the next message are stored or proposed */
+    struct account *account; /* A reference to the followed stream's account; NULL if in another domain. */
+    struct sub *subs[3];     /* subscriptions in `account`: for deliveries, replies and MQTT_HELLO */
+    uint64_t ticket;         /* from the reply that opened the queue; 0: the queue must be opened */
+    uint64_t taken;          /* the last sequence of the followed stream that is stored or proposed here */
+    uint32_t copies_taken;   /* how many copies of the message after `taken` are stored or proposed */
     struct progress read, settling, settled;
-    uint64_t settles_at;       /* `settling` is durable once this stream has synced this sequence */
+    uint64_t settles_at;       /* The progress in `settling` is acked once this local sequence is durable. */
     uint64_t filters;          /* the hash of the filters that were last requested */
     struct mqtt_bridge bridge; /* The bridge to the followed stream, if that is in a hub. */
     int64_t taken_at;          /* when the followed stream stored the message `taken` */
     bool is_busy, is_imported, has_key;
-    uint8_t key[SEALED_KEY]; /* encrypts the Response Topics of that account */
+    uint8_t key[SEALED_KEY]; /* encrypts the Response Topics of requests from `account` */
     char target[MQTT_TARGET], inbox[INBOX + 1];
 };
 
@@ -75,22 +75,22 @@ struct hosted_forwarder {
     /* The subscriptions for other domains: deliveries, replies, MQTT_HELLO and MQTT_DOMAINS. */
     struct sub *subs[4];
     struct table sites;
-    struct table presence; /* the subscription MQTT_TARGET_REPLICA, which stays when the leadership changes */
+    struct table presence; /* Holds the marker subscription that says this server has a replica. */
     struct forward_responses responses;
     uint64_t term;       /* the result of queues_term; 0: this server does not serve the queues */
-    uint64_t generation; /* the generation of the accounts from whose imports `sources` was built */
+    uint64_t generation; /* the version of the accounts table from whose imports `sources` was built */
     size_t domains;      /* how many of the followed streams are in other domains */
     int64_t poll_at, hello_at, markers_at;
-    int64_t known_at; /* when a domain that is found now gets MQTT_TARGET_KNOWN */
+    int64_t known_at; /* the time at which a forwarding queue found in this turn is MQTT_TARGET_KNOWN */
     bool has_new_follower;
-    bool is_mixed; /* A server of this domain lacks forwarding queues, so imports use direct copies. */
+    bool is_mixed; /* A server in this domain is too old for forwarding queues, so imports do not use them. */
     bool has_ending_followers;
     bool markers_are_due, filters_are_due;
     char domain[MQTT_NAME_HASH], inbox[INBOX + 1];
 };
 
-/* A hash by which hubs know this cluster if it has no domain. The leader learns these hashes only from
- * bridges, so local sessions still address their queues by the empty domain. */
+/* A hash by which hubs address their queue requests to this cluster if it has no domain. The leader learns it
+ * only once a bridge exists, so local sessions use the hash of the empty domain instead. */
 struct site {
     struct table_item item; /* Must be the first member. The key is `hash`. */
     struct sub *requests;
@@ -130,9 +130,9 @@ static void put_account_label(char out[QUEUE_LABEL_MAX], const struct account *a
     format_queue_label(out, MQTT_TARGET_ACCOUNT, hash, "account", a->name);
 }
 
-/* The name of the forwarding queue is the hash of its label. */
-static slice format_own_queue_label_and_name(const struct hosted_forwarder *f, const struct source *s,
-                                             char out[QUEUE_LABEL_MAX], char name[QUEUE_NAME])
+/* Writes the label of this stream's queue in the followed stream, and its name, which is the label's hash. */
+static slice format_forwarding_queue_name(const struct hosted_forwarder *f, const struct source *s,
+                                          char out[QUEUE_LABEL_MAX], char name[QUEUE_NAME])
 {
     const struct js_node_options *o = &f->stream->shard->node->options;
     if (s->account != NULL)
@@ -148,10 +148,10 @@ static slice format_own_queue_label_and_name(const struct hosted_forwarder *f, c
 }
 
 /* Returns the subject to which the followed stream must send its deliveries. */
-static slice queue_delivery_subject(const struct source *s, char room[MQTT_BRIDGE_SUBJECT_MAX])
+static slice inbox_for_forwarding_queue(const struct source *s, char room[MQTT_BRIDGE_SUBJECT_MAX])
 {
     return s->bridge.name[0] != '\0' && !s->bridge.is_local
-               ? mqtt_bridge_wrap(slice_str(s->inbox), MQTT_BRIDGE_IN, s->bridge.name, room)
+               ? mqtt_bridge_put_name_in_subject(slice_str(s->inbox), MQTT_BRIDGE_IN, s->bridge.name, room)
                : slice_str(s->inbox);
 }
 
@@ -159,17 +159,18 @@ static void request(const struct hosted_forwarder *f, const struct source *s, co
                     struct byte_buf *body)
 {
     char subject[QUEUE_INBOX_MAX], reply[MQTT_BRIDGE_SUBJECT_MAX], room[MQTT_BRIDGE_SUBJECT_MAX];
-    const slice inbox = queue_delivery_subject(s, room);
+    const slice inbox = inbox_for_forwarding_queue(s, room);
     snprintf(subject, sizeof subject, QUEUES_ADDRESS "%.8s.%s",
              s->account != NULL ? f->domain : s->target + 1, verb);
     snprintf(reply, sizeof reply, "%.*s.%.*s", LOG_SLICE(inbox), MQTT_TARGET, s->target);
-    const slice to = s->bridge.name[0] != '\0'
-                         ? mqtt_bridge_wrap(slice_str(subject), MQTT_BRIDGE_OUT, s->bridge.name, room)
-                         : slice_str(subject);
+    const slice to =
+        s->bridge.name[0] != '\0'
+            ? mqtt_bridge_put_name_in_subject(slice_str(subject), MQTT_BRIDGE_OUT, s->bridge.name, room)
+            : slice_str(subject);
     /* Without a bridge, a request to a hub without a domain would reach this cluster's own queues. */
     const bool is_unreachable = s->account == NULL && s->bridge.name[0] == '\0' &&
                                 memcmp(s->target + 1, f->domain, sizeof f->domain) == 0;
-    if (!body->failed && !is_unreachable) /* The next poll repeats the request. */
+    if (!body->failed && !is_unreachable) /* An unsent request is retried by the next poll. */
         js_shard_send(f->stream->shard, account_of(f, s),
                       &(struct js_outgoing){.to = to, .reply = slice_str(reply), .data = buf_view(body)});
     buf_free(body);
@@ -199,16 +200,16 @@ static void follow(struct hosted_forwarder *f, struct source *s)
 {
     char label[QUEUE_LABEL_MAX], name[QUEUE_NAME], inbox[MQTT_BRIDGE_SUBJECT_MAX];
     struct byte_buf body = {0}, filters = {0};
-    forward_write_filters(f->stream, s->account, f->wants, &filters);
+    forward_append_queue_filters(f->stream, s->account, f->wants, &filters);
     const uint64_t hash = hash_bytes(buf_view(&filters), 0);
     if (s->ticket == 0 || hash != s->filters) {
         set_ticket(f, s, 0);
         s->filters = hash;
         queue_spec_write(&body,
                          &(struct queue_spec){.name = slice_make(name, sizeof name),
-                                              .label = format_own_queue_label_and_name(f, s, label, name),
-                                              .inbox = queue_delivery_subject(s, inbox),
-                                              .may_create = hosted_forward_is_supported(f->stream),
+                                              .label = format_forwarding_queue_name(f, s, label, name),
+                                              .inbox = inbox_for_forwarding_queue(s, inbox),
+                                              .may_create = hosted_forward_may_use_queues(f->stream),
                                               .credit = next_flow_control_credit(f, s->read.received)});
         buf_slice(&body, buf_view(&filters));
         body.failed |= filters.failed;
@@ -221,7 +222,7 @@ static void acknowledge(const struct hosted_forwarder *f, const struct source *s
 {
     char label[QUEUE_LABEL_MAX], name[QUEUE_NAME];
     struct byte_buf body = {0};
-    format_own_queue_label_and_name(f, s, label, name);
+    format_forwarding_queue_name(f, s, label, name);
     queue_ack_write(&body, &(struct queue_ack){.name = slice_make(name, sizeof name),
                                                .ticket = s->ticket,
                                                .floor = s->settled.seq,
@@ -231,7 +232,8 @@ static void acknowledge(const struct hosted_forwarder *f, const struct source *s
 
 /* ---- bridges ---- */
 
-static struct mqtt_bridge bridge_to(const struct hosted_forwarder *f, const char hub[MQTT_NAME_HASH])
+static struct mqtt_bridge choose_bridge_to_hub(const struct hosted_forwarder *f,
+                                               const char hub[MQTT_NAME_HASH])
 {
     const struct hosted_stream *h = f->stream;
     return mqtt_choose_bridge_to_hub(h->shard->delivery, h->account, f->domain, hub);
@@ -258,12 +260,12 @@ static bool unsubscribe_site_queue_requests(void *forwarder, struct table_link *
     return false;
 }
 
-/* Deliveries take the bridge of the last `follow` request, so a change of bridge needs a new request. */
+/* Deliveries use the bridge over which the queue was opened, so a change of bridge must reopen the queue. */
 static void choose_bridge(struct hosted_forwarder *f, struct source *s)
 {
     if (s->account != NULL)
         return;
-    const struct mqtt_bridge chosen = bridge_to(f, s->target + 1);
+    const struct mqtt_bridge chosen = choose_bridge_to_hub(f, s->target + 1);
     if (memcmp(chosen.name, s->bridge.name, sizeof chosen.name) != 0)
         set_ticket(f, s, 0);
     s->bridge = chosen;
@@ -271,14 +273,14 @@ static void choose_bridge(struct hosted_forwarder *f, struct source *s)
         subscribe_to_site_queue_requests(f, chosen.site);
 }
 
-/* Returns whether a request has come over a bridge that is not the chosen one. The hub sends it over each
- * bridge that has ever been used. */
+/* Returns whether a hub's request to the queues is a duplicate from a bridge other than the chosen one. A hub
+ * sends each request over every bridge that has ever been used. */
 static bool is_from_unchosen_bridge(const struct hosted_forwarder *f, slice reply)
 {
     const slice name = mqtt_bridge_name_in_subject(reply, MQTT_BRIDGE_OUT);
     if (name.len == 0)
         return false;
-    const struct mqtt_bridge chosen = bridge_to(f, (const char *)name.ptr);
+    const struct mqtt_bridge chosen = choose_bridge_to_hub(f, (const char *)name.ptr);
     return !slice_eq(name, slice_make(chosen.name, sizeof chosen.name));
 }
 
@@ -300,7 +302,7 @@ static void listen_in(const struct hosted_forwarder *f, struct account *a, const
            js_subscribe(box, a, &subs[2], HOSTED_TAG_QUEUES, MQTT_HELLO));
 }
 
-/* Starts to follow the $MQTT_msgs that `target` names, unless it is followed. Returns NULL at the limit. */
+/* Finds or adds the followed stream that `target` names. Returns NULL at SOURCES_MAX or if `a` is gone. */
 static struct source *add_followed_stream(struct hosted_forwarder *f, slice target, struct account *a)
 {
     struct source *s = table_get(&f->sources, target);
@@ -315,7 +317,7 @@ static struct source *add_followed_stream(struct hosted_forwarder *f, slice targ
     memcpy(s->inbox, f->inbox, sizeof s->inbox);
     table_put(&f->sources, &s->item, slice_make(s->target, MQTT_TARGET));
     f->domains += a == NULL;
-    if (a != NULL) { /* The other account's users can see the inbox, so it gets its own random one. */
+    if (a != NULL) { /* The other account's users can see the inbox, so use a separate random one. */
         new_inbox(f, s->inbox);
         listen_in(f, a, s->inbox, s->subs);
     }
@@ -334,16 +336,17 @@ static void add_domain(struct hosted_forwarder *f, slice hash)
     add_followed_stream(f, slice_make(target, sizeof target), NULL);
 }
 
-static void follow_streams_of_hubs(struct hosted_forwarder *f)
+static void add_hubs_to_followed_streams(struct hosted_forwarder *f)
 {
     const struct hosted_stream *h = f->stream;
     char hub[MQTT_NAME_HASH] = {0};
-    while (mqtt_bridge_next_hub(h->shard->delivery, h->account, f->domain, hub))
+    while (mqtt_bridge_iterate_hubs(h->shard->delivery, h->account, f->domain, hub))
         add_domain(f, slice_make(hub, sizeof hub));
 }
 
-/* Follows the account's $MQTT_msgs. `is_sweeping` says that keep_source_if_imported runs next. */
-static void add_account(struct hosted_forwarder *f, struct account *a, bool is_sweeping)
+/* Starts to copy from the account's $MQTT_msgs. With `is_sweeping`, the caller is visiting all imports, and
+ * will then drop each followed stream on which this function has not set `is_imported`. */
+static void follow_account(struct hosted_forwarder *f, struct account *a, bool is_sweeping)
 {
     char target[MQTT_TARGET] = {MQTT_TARGET_ACCOUNT};
     hash_name8(a->name, target + 1);
@@ -354,8 +357,9 @@ static void add_account(struct hosted_forwarder *f, struct account *a, bool is_s
         s->is_imported = is_sweeping && s->account == a;
 }
 
-/* Only an exporter that reads its requests from this stream can have stored responses to forward. */
-static void follow_service_exporters(struct hosted_forwarder *f, bool is_sweeping)
+/* Starts to read the $MQTT_msgs of each service exporter that has a forwarding queue in this stream. The
+ * exporter gets its requests from that queue, and stores its responses in its own stream. */
+static void follow_streams_of_exporters(struct hosted_forwarder *f, bool is_sweeping)
 {
     const struct share *own = account_share(f->stream->account);
     char label[QUEUE_LABEL_MAX], name[QUEUE_NAME];
@@ -366,7 +370,7 @@ static void follow_service_exporters(struct hosted_forwarder *f, bool is_sweepin
         put_account_label(label, a);
         hash_name8(slice_str(label), name);
         if (queues_have_forwarding_queue(f->queues, slice_make(name, sizeof name)))
-            add_account(f, a, is_sweeping);
+            follow_account(f, a, is_sweeping);
     }
 }
 
@@ -391,8 +395,9 @@ static bool drop_followed_stream(void *forwarder, struct table_link *link)
     return false;
 }
 
-/* Deletes the forwarding queue of a removed import. If that request is lost, the queue's limit bounds it. */
-static bool keep_source_if_imported(void *forwarder, struct table_link *link)
+/* Returns true to keep following the stream. If its import was removed, drops it and requests the deletion of
+ * its forwarding queue. If that request is lost, the queue grows to its limit. */
+static bool unfollow_stream_unless_imported(void *forwarder, struct table_link *link)
 {
     struct source *s = CONTAINER_OF(link, struct source, item.link);
     char label[QUEUE_LABEL_MAX], name[QUEUE_NAME];
@@ -401,29 +406,29 @@ static bool keep_source_if_imported(void *forwarder, struct table_link *link)
     s->is_imported = false;
     if (keeps)
         return true;
-    format_own_queue_label_and_name(forwarder, s, label, name);
+    format_forwarding_queue_name(forwarder, s, label, name);
     buf_bytes(&body, name, sizeof name);
     if (s->ticket != 0)
         request(forwarder, s, "delete", &body);
     return drop_followed_stream(forwarder, link);
 }
 
-static void follow_streams_of_imports(struct hosted_forwarder *f, const struct accounts *all)
+static void follow_exporting_accounts(struct hosted_forwarder *f, const struct accounts *all)
 {
     const struct share *own = account_share(f->stream->account);
     struct account *a;
     for (size_t i = 0; own != NULL && i < own->stream_count; i++)
-        add_account(f, own->streams[i].import->exporter, true);
+        follow_account(f, own->streams[i].import->exporter, true);
     for (size_t i = 0; own != NULL && own->service_export_count > 0 && (a = accounts_at(all, i)) != NULL;
          i++) {
         const struct share *other = account_share(a);
         for (size_t k = 0; other != NULL && k < other->service_count; k++) {
             if (other->services[k].exporter->account == f->stream->account)
-                add_account(f, a, true);
+                follow_account(f, a, true);
         }
     }
-    follow_service_exporters(f, true);
-    table_sweep(&f->sources, keep_source_if_imported, f);
+    follow_streams_of_exporters(f, true);
+    table_sweep(&f->sources, unfollow_stream_unless_imported, f);
     f->generation = accounts_generation(all);
     f->filters_are_due = true;
 }
@@ -447,9 +452,9 @@ static struct mqtt_want *mark(struct hosted_forwarder *f, enum mqtt_target kind,
     return w;
 }
 
-/* Subscribes to the marker subject (mqtt/delivery/forward.h) of a stream that reads a forwarding queue of
- * this one. If that stream is in another domain, this stream reads its queue in return. */
-static void subscribe_follower_marker(void *forwarder, slice target, slice own_reply)
+/* Announces to other servers, by marker subscriptions (mqtt/delivery/forward.h), that the stream `target`
+ * reads a forwarding queue here. If it is in another domain, this stream reads from it in return. */
+static void register_follower(void *forwarder, slice target, slice own_reply)
 {
     const char *hash = (const char *)target.ptr + 1;
     struct hosted_forwarder *f = forwarder;
@@ -472,8 +477,8 @@ static void renew_marker_subscriptions(struct hosted_forwarder *f)
 {
     f->markers_at++;
     f->markers_are_due = f->has_new_follower = false;
-    f->is_mixed = hosted_forward_has_older_server(f->stream);
-    queues_report_followers(f->queues, subscribe_follower_marker, f);
+    f->is_mixed = hosted_forward_has_unsupported_peer(f->stream);
+    queues_for_each_forwarding_queue(f->queues, register_follower, f);
     EACH_SOURCE(f, s)
     {
         if (s->account == NULL && s->taken + s->ticket != 0)
@@ -482,19 +487,19 @@ static void renew_marker_subscriptions(struct hosted_forwarder *f)
     mqtt_wants_expire(&f->markers, f->stream->account, &f->stream->shard->loop->reader, f->markers_at);
 }
 
-/* An older server that joins may come to lead an importer's $MQTT_msgs, and could not read a forwarding
- * queue. So imports revert to direct copies. Each queue is deleted once its reader has emptied it. */
-static void fall_back_for_older_servers(struct hosted_forwarder *f, int64_t now)
+/* A server too old to read forwarding queues could become the leader of an importer's $MQTT_msgs. While one
+ * is online, stored copies cross imports without a queue, and this deletes the imports' empty queues. */
+static void drain_queues_if_peer_lacks_support(struct hosted_forwarder *f, int64_t now)
 {
-    const bool is_mixed = hosted_forward_has_older_server(f->stream);
+    const bool is_mixed = hosted_forward_has_unsupported_peer(f->stream);
     f->markers_are_due |= is_mixed != f->is_mixed;
     f->has_ending_followers = is_mixed && queues_delete_empty_account_queues(f->queues, now);
 }
 
 /* ---- what a source sends ---- */
 
-/* Returns the number after this key in a reply of the queues, or 0. */
-static uint64_t json_number_after(slice reply, const char *key)
+/* Returns the number after this key in a JSON reply from the followed stream, or 0. */
+static uint64_t parse_number_after_json_key(slice reply, const char *key)
 {
     const uint8_t *at = memmem(slice_ptr(reply), reply.len, key, strlen(key)), *end = reply.ptr + reply.len;
     uint64_t n = 0;
@@ -514,10 +519,10 @@ static void parse_encryption_key_from_reply(struct source *s, slice reply)
 
 static void on_reply(struct hosted_forwarder *f, struct source *s, slice reply)
 {
-    const uint64_t ticket = json_number_after(reply, "\"ticket\":"),
-                   refused = json_number_after(reply, "\"seq\":");
+    const uint64_t ticket = parse_number_after_json_key(reply, "\"ticket\":"),
+                   refused = parse_number_after_json_key(reply, "\"seq\":");
     if (ticket == 0) {
-        if (s->ticket != 0 && refused == s->ticket) { /* A refused ack's ticket is in "seq". */
+        if (s->ticket != 0 && refused == s->ticket) { /* An error to an ack has the ticket in "seq". */
             set_ticket(f, s, 0);
             follow(f, s);
         }
@@ -533,7 +538,7 @@ static void on_reply(struct hosted_forwarder *f, struct source *s, slice reply)
 }
 
 /* Sends the message to the other domains that have no forwarding queue, as its publisher would. */
-static void send_to_domains_without_queue(struct hosted_stream *h, const struct stream_message *m)
+static void send_to_domains_that_lack_queue(struct hosted_stream *h, const struct stream_message *m)
 {
     h->ingest.ignores_own = true;
     js_shard_send(h->shard, h->account,
@@ -541,7 +546,7 @@ static void send_to_domains_without_queue(struct hosted_stream *h, const struct 
     h->ingest.ignores_own = false;
 }
 
-/* The reply subject of `m` is the Response Topic that the copy gets, if it crosses a service import. */
+/* Stores a forwarded message. `m.reply` is its Response Topic if it crosses a service import, or empty. */
 static enum queues_verdict store_copy(struct hosted_forwarder *f, const struct source *s,
                                       const struct forward_message *original, enum forward_way way,
                                       struct stream_message m, int64_t now)
@@ -555,7 +560,7 @@ static enum queues_verdict store_copy(struct hosted_forwarder *f, const struct s
                                   : may_go_on ? queues_store_forwarded(f->queues, &m, &why, now)
                                               : QUEUES_NEVER;
     if (v == QUEUES_STORED)
-        send_to_domains_without_queue(f->stream, &m);
+        send_to_domains_that_lack_queue(f->stream, &m);
     if (v == QUEUES_NEVER)
         warn(f, "is dropped", why.text);
     if (v == QUEUES_NO_ROOM)
@@ -563,8 +568,8 @@ static enum queues_verdict store_copy(struct hosted_forwarder *f, const struct s
     return v;
 }
 
-/* Stores a copy after applying `stamp_publisher`, as for any other message that enters the account. The login
- * of a domain's leaf connection is not known here. */
+/* Stores a copy after applying `stamp_publisher`, as for any other message that enters the account. A message
+ * from another domain loses its stamp, because the leaf connection's login is not known here. */
 static enum queues_verdict store_stamped_copy(struct hosted_forwarder *f, const struct source *s,
                                               const struct forward_message *original, enum forward_way way,
                                               struct stream_message m, int64_t now)
@@ -580,12 +585,12 @@ static enum queues_verdict store_stamped_copy(struct hosted_forwarder *f, const 
             : stamp_strip(&copy, &room);
     m.hdr = stamped != NULL ? stamped->hdr : SLICE_EMPTY;
     const enum queues_verdict v = stamped != NULL ? store_copy(f, s, original, way, m, now) : QUEUES_NO_ROOM;
-    stamp_release(&room);
+    stamp_free_message_copy(&room);
     return v;
 }
 
-static void list_copies_of_forwarded_msg(struct hosted_forwarder *f, const struct forward_message *m,
-                                         int64_t now, struct byte_buf *list)
+static void list_local_copies_to_store(struct hosted_forwarder *f, const struct forward_message *m,
+                                       int64_t now, struct byte_buf *list)
 {
     SCOPED_BUF room = {0};
     struct sealed_reply reply;
@@ -593,7 +598,7 @@ static void list_copies_of_forwarded_msg(struct hosted_forwarder *f, const struc
         forward_responses_validate(&f->responses, f->stream, f->term, m, &room, &reply);
     if (r == FORWARD_LATE_RESPONSE)
         warn(f, "is dropped", "it is a response that has come after the export's response_threshold");
-    forward_list_copies(f->stream, m, r == FORWARD_RESPONSE_PASSES ? &reply : NULL, now, list);
+    forward_append_subjects_to_store(f->stream, m, r == FORWARD_RESPONSE_PASSES ? &reply : NULL, now, list);
     list->failed |= room.failed;
 }
 
@@ -609,7 +614,7 @@ static enum queues_verdict store_copies(struct hosted_forwarder *f, struct sourc
                                              .data = l->data,
                                              .stored_at = stored_at};
     SCOPED_BUF list = {0};
-    list_copies_of_forwarded_msg(f, &original, now, &list);
+    list_local_copies_to_store(f, &original, now, &list);
     enum queues_verdict v = list.failed ? QUEUES_NO_ROOM : QUEUES_STORED;
     struct byte_reader r = byte_reader_of(buf_view(&list));
     for (uint32_t i = 0; v == QUEUES_STORED && reader_left(&r) > 0; i++) {
@@ -626,8 +631,8 @@ static enum queues_verdict store_copies(struct hosted_forwarder *f, struct sourc
 }
 
 /* Returns false if the delivery must be offered again. */
-static bool on_delivery(struct hosted_forwarder *f, struct source *s, const struct codec_ack_reply *ack,
-                        const struct internal_msg *l, int64_t now)
+static bool try_handle_delivery(struct hosted_forwarder *f, struct source *s,
+                                const struct codec_ack_reply *ack, const struct internal_msg *l, int64_t now)
 {
     const bool is_probe = ack->stream_seq == 0;
     uint32_t size = (uint32_t)(l->hdr.len + l->data.len);
@@ -686,8 +691,8 @@ bool hosted_forward_handle_message(struct hosted_forwarder *f, const struct inte
     } else if (codec_ack_reply_read(l->reply, &ack)) {
         struct table_item *item = table_get(&f->tickets, slice_make(&ack.delivered, sizeof ack.delivered));
         struct source *s = item != NULL ? CONTAINER_OF(item, struct source, by_ticket) : NULL;
-        *taken = s == NULL || !slice_eq_str(inbox, s->inbox) || on_delivery(f, s, &ack, l, now);
-    } else if (f->poll_at > now + POLL / 100) { /* MQTT_HELLO, or a leader's step-down */
+        *taken = s == NULL || !slice_eq_str(inbox, s->inbox) || try_handle_delivery(f, s, &ack, l, now);
+    } else if (f->poll_at > now + POLL / 100) { /* After MQTT_HELLO or a step-down, poll sooner. */
         f->poll_at = slice_eq_str(l->subject, MQTT_HELLO) ? now : now + POLL / 4;
     }
     return true;
@@ -717,19 +722,19 @@ static void ack_durable_forwarded_messages(struct hosted_forwarder *f)
     }
 }
 
-static bool is_other_announcement_subscriber(const struct hosted_forwarder *f, const struct sub *s)
+static bool is_foreign_hello_subscription(const struct hosted_forwarder *f, const struct sub *s)
 {
     return s != f->subs[2] && slice_eq_str(sub_subject(s), MQTT_HELLO);
 }
 
 /* Returns whether another domain or account waits for MQTT_HELLO. A wildcard does not count, so that the
  * clients and streams of an account without such neighbours never get it. */
-static bool has_leader_announcement_subscriber(const struct hosted_forwarder *f)
+static bool does_neighbour_await_hello(const struct hosted_forwarder *f)
 {
     const struct sublist_result *r =
         delivery_match(f->stream->shard->delivery, f->stream->account, SLICE_LIT(MQTT_HELLO));
     for (uint32_t i = 0; i < r->plain_count; i++) {
-        if (is_other_announcement_subscriber(f, r->plain[i]))
+        if (is_foreign_hello_subscription(f, r->plain[i]))
             return true;
     }
     return false;
@@ -740,7 +745,7 @@ static void poll_followed_streams(struct hosted_forwarder *f, int64_t now)
     struct hosted_stream *h = f->stream;
     f->poll_at = now + POLL;
     f->markers_are_due |= f->has_new_follower;
-    fall_back_for_older_servers(f, now);
+    drain_queues_if_peer_lacks_support(f, now);
     listen_in(f, h->account, f->inbox, f->subs);
     js_subscribe(&h->box, h->account, &f->subs[3], HOSTED_TAG_QUEUES, MQTT_DOMAINS "%.8s", f->domain);
     EACH_SOURCE(f, s)
@@ -753,8 +758,8 @@ static void poll_followed_streams(struct hosted_forwarder *f, int64_t now)
         else
             follow(f, s);
     }
-    follow_streams_of_hubs(f);
-    if (now < f->hello_at || !has_leader_announcement_subscriber(f))
+    add_hubs_to_followed_streams(f);
+    if (now < f->hello_at || !does_neighbour_await_hello(f))
         return;
     f->hello_at = now + (f->domains > 0 ? HELLO_APART : POLL);
     js_shard_send(h->shard, h->account,
@@ -769,14 +774,14 @@ static int64_t time_of_last_forwarded_message(void *forwarder, slice target)
     return s != NULL ? s->taken_at : INT64_MAX;
 }
 
-bool hosted_forward_reply_key(struct hosted_forwarder *f, slice target, uint8_t key[SEALED_KEY])
+bool hosted_forward_get_reply_key(struct hosted_forwarder *f, slice target, uint8_t key[SEALED_KEY])
 {
     return forward_responses_get_encryption_key(&f->responses, f->stream, queues_term(f->queues), target,
                                                 key);
 }
 
-/* Proposals of the last leadership term may be lost, so the followed streams must resend those messages. */
-static void end_term(struct hosted_forwarder *f)
+/* Forgets the followed streams. Proposals may be lost, so the next leader reopens the forwarding queues. */
+static void end_leadership(struct hosted_forwarder *f)
 {
     table_sweep(&f->sources, drop_followed_stream, f);
     table_sweep(&f->sites, unsubscribe_site_queue_requests, f);
@@ -794,7 +799,7 @@ int64_t hosted_forward_turn(struct hosted_forwarder *f, bool wants_have_changed,
         (void)mqtt_want(&f->presence, h->account, &h->shard->loop->reader,
                         mqtt_marker_subject(MQTT_TARGET_REPLICA, MQTT_NO_HASH, SLICE_EMPTY, room));
     if (term != f->term && f->term != 0)
-        end_term(f);
+        end_leadership(f);
     if (term == 0 && !hosted_stream_leads(h) && f->markers.count > 0)
         mqtt_wants_expire(&f->markers, h->account, &h->shard->loop->reader, INT64_MAX);
     if (term == 0)
@@ -807,11 +812,12 @@ int64_t hosted_forward_turn(struct hosted_forwarder *f, bool wants_have_changed,
     if (polls)
         poll_followed_streams(f, now);
     if (is_new || f->generation != accounts_generation(all))
-        follow_streams_of_imports(f, all);
+        follow_exporting_accounts(f, all);
     else if (has_new_followers)
-        follow_service_exporters(f, false);
+        follow_streams_of_exporters(f, false);
     if (polls)
-        forward_responses_sweep(&f->responses, f->stream, term, time_of_last_forwarded_message, f);
+        forward_responses_drop_old_deadlines(&f->responses, f->stream, term, time_of_last_forwarded_message,
+                                             f);
     if (has_new_followers || is_new || f->markers_are_due)
         renew_marker_subscriptions(f);
     if (f->filters_are_due || wants_have_changed) {
@@ -854,7 +860,7 @@ void hosted_forward_free(struct hosted_forwarder *f)
 {
     if (f == NULL)
         return;
-    end_term(f);
+    end_leadership(f);
     forward_responses_free(&f->responses);
     mqtt_wants_expire(&f->presence, f->stream->account, &f->stream->shard->loop->reader, INT64_MAX);
     mqtt_wants_expire(&f->markers, f->stream->account, &f->stream->shard->loop->reader, INT64_MAX);

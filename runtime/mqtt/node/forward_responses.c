@@ -1,8 +1,9 @@
 /* Decides which stored responses to an encrypted reply subject (mqtt/delivery/sealed.h) reach this account.
  *
- * A response is in time if the responder's stream has stored it by the deadline, however late it arrives
- * here. A singleton needs no state, because its copy has a message ID. Each response of the other types moves
- * the deadline, which a FACT_DEADLINE then keeps until a later message of that stream has passed it. */
+ * A response is in time if the responder's stream stored it by the deadline, however late it arrives here. An
+ * export with the response type Singleton needs no state, because the message ID rejects a second response.
+ * With the other types, each response sets a new deadline for the next one. That deadline is stored as a
+ * FACT_DEADLINE until the responder's stream delivers a message from after it. */
 #include "base/container_of.h"
 #include "base/must.h"
 #include "mqtt/queues/wire.h"
@@ -13,7 +14,7 @@
 #include <midge/headers.h>
 #include <sodium.h>
 
-/* The most deadlines that are stored as facts. Every snapshot has all facts, so the rest stay in memory. */
+/* The most deadlines stored as facts, which enlarge every snapshot. Further ones are kept only in memory. */
 enum { DEADLINE_FACTS_MAX = 65536, NAME = MQTT_TARGET + SEALED_ID };
 
 struct deadline {
@@ -21,7 +22,7 @@ struct deadline {
     int64_t at;             /* the deadline of the next response; 0: the responses have ended */
     int64_t keep_until;
     bool has_fact;
-    char name[NAME]; /* the responder's target, and the ID of the reply subject */
+    char name[NAME]; /* the responder's account (enum mqtt_target and hash), and the reply subject's ID */
 };
 
 /* ---- the key ---- */
@@ -32,8 +33,9 @@ static void derive_key(const struct forward_responses *r, slice target, uint8_t 
     crypto_generichash(out, SEALED_KEY, target.ptr, target.len, r->secret, sizeof r->secret);
 }
 
-/* Loads the state for a new leadership term. The queues may need the key before the first turn. */
-static void load_state_for_leadership_term(struct forward_responses *r, const struct hosted_stream *h,
+/* Reloads the secret for reply subject keys, and the response deadlines, from the facts if `term` has
+ * changed. Call it before any use of them, because that may come before the term's first turn. */
+static void reload_response_state_for_term(struct forward_responses *r, const struct hosted_stream *h,
                                            uint64_t term)
 {
     const struct facts *facts = stream_facts(h->engine);
@@ -61,7 +63,7 @@ bool forward_responses_get_encryption_key(struct forward_responses *r, struct ho
 {
     if (term == 0)
         return false;
-    load_state_for_leadership_term(r, h, term);
+    reload_response_state_for_term(r, h, term);
     if (!r->has_secret) {
         env_random(h->shard->loop->env, r->secret, sizeof r->secret);
         r->has_secret =
@@ -78,7 +80,8 @@ static int64_t add_time_span(int64_t time, int64_t span)
     return span < INT64_MAX - time ? time + span : INT64_MAX;
 }
 
-/* If recording the FACT_DEADLINE fails, the next response tries again. */
+/* Sets the time `at` by which the next response to the request `name` is due, and records it as a
+ * FACT_DEADLINE. If that recording fails, the next response tries again. */
 static void set_next_response_deadline(struct forward_responses *r, struct hosted_stream *h,
                                        const char name[NAME], int64_t first, int64_t at)
 {
@@ -108,7 +111,7 @@ struct sweep {
     void *ctx;
 };
 
-static bool keep_unexpired_deadline(void *sweep, struct table_link *link)
+static bool keep_unexpired_response_deadline(void *sweep, struct table_link *link)
 {
     const struct sweep *s = sweep;
     struct deadline *x = CONTAINER_OF(link, struct deadline, item.link);
@@ -119,11 +122,11 @@ static bool keep_unexpired_deadline(void *sweep, struct table_link *link)
     return false;
 }
 
-void forward_responses_sweep(struct forward_responses *r, struct hosted_stream *h, uint64_t term,
-                             forward_time_fn *time_of, void *ctx)
+void forward_responses_drop_old_deadlines(struct forward_responses *r, struct hosted_stream *h, uint64_t term,
+                                          forward_time_fn *time_of, void *ctx)
 {
-    load_state_for_leadership_term(r, h, term);
-    table_sweep(&r->deadlines, keep_unexpired_deadline, &(struct sweep){h, time_of, ctx});
+    reload_response_state_for_term(r, h, term);
+    table_sweep(&r->deadlines, keep_unexpired_response_deadline, &(struct sweep){h, time_of, ctx});
 }
 
 void forward_responses_free(struct forward_responses *r)
@@ -135,10 +138,11 @@ void forward_responses_free(struct forward_responses *r)
 
 /* ---- responses ---- */
 
-/* Returns whether the import allows the response. As for live responses, only a single one that ends the
- * exchange passes an import that has been withdrawn. */
-static bool is_granted(const struct hosted_stream *h, const struct forward_message *m,
-                       const struct sealed_reply *reply)
+/* Returns whether the service import allows the response. Once the import has been removed, a response passes
+ * only if its type is singleton and it names no Response Topic itself. Live responses follow the same rule.
+ */
+static bool is_response_allowed(const struct hosted_stream *h, const struct forward_message *m,
+                                const struct sealed_reply *reply)
 {
     slice unused;
     return (reply->response == SHARE_SINGLETON &&
@@ -146,21 +150,22 @@ static bool is_granted(const struct hosted_stream *h, const struct forward_messa
            import_still_exists_for_reply(reply, m->from, h->account);
 }
 
-/* A reply token that cannot be decrypted belongs to another domain's stream, or is forged. */
+/* If its reply token cannot be decrypted, the message is for another domain's stream or is forged, and does
+ * not count as a response. */
 enum forward_response forward_responses_validate(struct forward_responses *r, struct hosted_stream *h,
                                                  uint64_t term, const struct forward_message *m,
                                                  struct byte_buf *room, struct sealed_reply *reply)
 {
     const slice topic = mqtt_topic_of_stored_subject(m->subject);
     const bool is_note = slice_starts(topic, SLICE_LIT("$"));
-    const slice token = import_encrypted_reply_token(slice_from(topic, is_note));
+    const slice token = import_get_sealed_reply_token(slice_from(topic, is_note));
     uint8_t key[SEALED_KEY];
     char name[NAME];
     if (m->from == NULL || token.len == 0)
         return FORWARD_NO_RESPONSE;
-    load_state_for_leadership_term(r, h, term);
+    reload_response_state_for_term(r, h, term);
     derive_key(r, m->target, key);
-    if (!r->has_secret || !import_decrypt_reply(token, key, room, reply) || !is_granted(h, m, reply))
+    if (!r->has_secret || !import_decrypt_reply(token, key, room, reply) || !is_response_allowed(h, m, reply))
         return FORWARD_NO_RESPONSE;
     memcpy(name, m->target.ptr, MQTT_TARGET);
     memcpy(name + MQTT_TARGET, token.ptr, SEALED_ID);

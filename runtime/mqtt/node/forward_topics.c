@@ -1,4 +1,4 @@
-/* Applies to a stored MQTT message the imports and mappings that its live copy passes through. */
+/* Applies the same imports and mappings to a stored MQTT message as to its live message. */
 #include "account/share.h"
 #include "base/must.h"
 #include "mqtt/delivery/copy.h"
@@ -27,7 +27,8 @@ static void put_filter(struct byte_buf *out, slice subject)
     queue_filter_write(out, &(struct queue_filter_spec){.subject = subject, .inherits = true});
 }
 
-/* Adds a filter for a pattern, which may match live subjects, stored ones, or both. */
+/* Adds a forwarding queue's filter for `pattern`, which may match MQTT topics, their stored subjects below
+ * "$MQTT.msgs.", or both. */
 static void add_filter_for_pattern(struct filters *f, slice pattern)
 {
     const slice topic = mqtt_topic_of_stored_subject(pattern), filter = topic.len > 0 ? topic : pattern;
@@ -50,8 +51,9 @@ static bool imports_service(const struct share *importer, const struct account *
     return false;
 }
 
-/* Adds filters for the account's encrypted reply subjects, and for the reports of live responses on them. */
-static void add_response_filters(struct filters *f, const struct account *a)
+/* Adds filters for the stored responses on the account's encrypted reply subjects, and for the reports by
+ * which servers announce responses that have no stored copy (mqtt/delivery/sealed.h). */
+static void add_filters_for_service_replies(struct filters *f, const struct account *a)
 {
     char hash[MQTT_NAME_HASH], note[sizeof "$_R_.*.*..*" + MQTT_NAME_HASH];
     hash_name8(a->name, hash);
@@ -72,7 +74,7 @@ static void add_import_filters(struct filters *f, const struct account *to, cons
             add_filter_for_pattern(f, other->services[i].local);
     }
     if (imports_service(own, from) || imports_service(other, to))
-        add_response_filters(f, to);
+        add_filters_for_service_replies(f, to);
 }
 
 static void add_filters_for_local_interest(struct filters *f, const struct account *a,
@@ -89,9 +91,9 @@ static void add_filters_for_local_interest(struct filters *f, const struct accou
         add_filter_for_pattern(f, source);
 }
 
-/* Long filters are replaced by ">", because a request above the peer's max_payload would never arrive. */
-void forward_write_filters(const struct hosted_stream *h, const struct account *from,
-                           const struct table *wants, struct byte_buf *out)
+/* An overlong filter list becomes ">", because a request above the peer's max_payload would never arrive. */
+void forward_append_queue_filters(const struct hosted_stream *h, const struct account *from,
+                                  const struct table *wants, struct byte_buf *out)
 {
     struct filters f = {.takes_all = from == NULL && wants == NULL};
     const int64_t most = (int64_t)atomic_load(&h->shard->node->max_payload) / 2;
@@ -114,13 +116,14 @@ struct copies {
     struct delivery *delivery;
     const struct share *share; /* the imports and mappings of the account that gets the copies */
     struct byte_buf *out;
-    /* For a message that crosses a service import. It has no Response Topic if `reply.topic` is empty. */
+    /* Set only if the message crosses a service import. `reply.topic` is empty without a Response Topic. */
     struct stored_request request;
     int64_t wall;
 };
 
-/* Adds a copy on this live subject, unless the list has one already. */
-static void add_copy(const struct copies *c, enum forward_way way, slice topic)
+/* Appends to c->out an entry that calls for a stored copy of the message on `topic`, unless c->out has an
+ * entry for that topic already. */
+static void append_copy_for_topic(const struct copies *c, enum forward_way way, slice topic)
 {
     if (!codec_subject_is_literal(topic) || slice_starts(topic, SLICE_LIT("$MQTT.")))
         return;
@@ -138,7 +141,7 @@ static void add_copy(const struct copies *c, enum forward_way way, slice topic)
     struct stored_request q = c->request;
     q.reply.deadline = q.reply.threshold < INT64_MAX - c->wall ? c->wall + q.reply.threshold : INT64_MAX;
     if (q.reply.topic.len > 0)
-        import_put_stored_request_reply_subject(c->delivery, &q, &reply);
+        import_put_sealed_reply_subject(c->delivery, &q, &reply);
     buf_uv(c->out, reply.len);
     buf_slice(c->out, buf_view(&reply));
     c->out->failed |= reply.failed;
@@ -149,19 +152,21 @@ static slice mapped(const struct copies *c, slice subject)
     return delivery_map_subject(c->delivery, c->share, subject);
 }
 
-/* The mapping of a topic's own subject takes precedence over one of its stored subject. */
+/* Adds to the list in `c` a stored copy for the subject to which the account maps `topic`. If no mapping
+ * changes the topic itself, a mapping of "$MQTT.msgs.<topic>" applies. */
 static void add_mapped_copy(const struct copies *c, enum forward_way way, slice topic)
 {
     const slice live = mapped(c, topic);
     if (!slice_eq(live, topic)) {
-        add_copy(c, way, live);
+        append_copy_for_topic(c, way, live);
         return;
     }
     SCOPED_OUT stored = MUST_JOIN(SLICE_LIT(QUEUES_TOPICS), topic);
-    add_copy(c, way, mqtt_topic_of_stored_subject(mapped(c, codec_out_slice(&stored))));
+    append_copy_for_topic(c, way, mqtt_topic_of_stored_subject(mapped(c, codec_out_slice(&stored))));
 }
 
-/* A stream or service import. It maps `pattern` to `fixed`, unless it transforms or keeps the subject. */
+/* A stream or service import of `pattern`. A matching message gets the subject that `transform` yields, if
+ * that is set. Otherwise it keeps its subject if `same` is set, or else gets the subject `fixed`. */
 struct import {
     enum forward_way way;
     slice pattern, fixed;
@@ -169,7 +174,7 @@ struct import {
     bool same;
 };
 
-static void add_imported_copy(const struct copies *c, const struct import *im, slice subject)
+static void add_imported_copy_to_list(const struct copies *c, const struct import *im, slice subject)
 {
     SCOPED_OUT text = {.grow = array_grow_out};
     if (!codec_subject_matches(im->pattern, subject))
@@ -180,12 +185,14 @@ static void add_imported_copy(const struct copies *c, const struct import *im, s
     local = mqtt_topic_of_stored_subject(subject).len > 0 ? mqtt_topic_of_stored_subject(local) : local;
     c->out->failed |= !codec_out_ok(&text);
     if (!c->out->failed && local.len > 0)
-        (im->way == FORWARD_SERVICE_IMPORT ? add_mapped_copy : add_copy)(c, im->way, local);
+        (im->way == FORWARD_SERVICE_IMPORT ? add_mapped_copy : append_copy_for_topic)(c, im->way, local);
 }
 
-/* Returns a copy of `c` for a message that crosses a service import, with the options for its responses. */
-static struct copies with_response_options(const struct copies *c, const struct forward_message *m,
-                                           struct sealed_reply terms, const struct share_export *export)
+/* Returns `c` with its `request` filled in, for a message that crosses a service import. The request says how
+ * responses may return to the message's Response Topic. */
+static struct copies with_response_route_filled_in(const struct copies *c, const struct forward_message *m,
+                                                   struct sealed_reply terms,
+                                                   const struct share_export *export)
 {
     struct copies request = *c;
     slice unused;
@@ -202,12 +209,13 @@ static struct copies with_response_options(const struct copies *c, const struct 
     return request;
 }
 
-/* A response may have a Response Topic too, which leads through the same import. */
-static void add_response_copy(const struct copies *c, const struct forward_message *m,
-                              struct sealed_reply reply)
+/* Adds the stored copy of a response. If the response has a Response Topic of its own, the replies to it
+ * cross the same import in the opposite direction. */
+static void add_response_copy_to_list(const struct copies *c, const struct forward_message *m,
+                                      struct sealed_reply reply)
 {
     reply.is_reversed = !reply.is_reversed;
-    const struct copies response = with_response_options(c, m, reply, NULL);
+    const struct copies response = with_response_route_filled_in(c, m, reply, NULL);
     add_mapped_copy(&response,
                     reply.response == SHARE_SINGLETON ? FORWARD_SINGLETON_RESPONSE : FORWARD_SERVICE_IMPORT,
                     reply.topic);
@@ -226,8 +234,8 @@ static void add_copies_for_imports(const struct copies *c, const struct forward_
         const struct stream_import *s = own->streams[i].import;
         const struct import im = {FORWARD_STREAM_IMPORT, s->subject, s->local, s->transform, s->same};
         if (s->exporter == from) {
-            add_imported_copy(c, &im, topic);
-            add_imported_copy(c, &im, stored);
+            add_imported_copy_to_list(c, &im, topic);
+            add_imported_copy_to_list(c, &im, stored);
         }
     }
     for (size_t i = 0;
@@ -238,14 +246,14 @@ static void add_copies_for_imports(const struct copies *c, const struct forward_
             continue;
         const struct sealed_reply terms = {
             .threshold = s->export->threshold, .response = s->export->response, .granted = s->subject};
-        const struct copies request = with_response_options(c, m, terms, s->export);
-        add_imported_copy(&request, &im, topic);
-        add_imported_copy(&request, &im, stored);
+        const struct copies request = with_response_route_filled_in(c, m, terms, s->export);
+        add_imported_copy_to_list(&request, &im, topic);
+        add_imported_copy_to_list(&request, &im, stored);
     }
 }
 
-void forward_list_copies(struct hosted_stream *h, const struct forward_message *m,
-                         const struct sealed_reply *response, int64_t now, struct byte_buf *out)
+void forward_append_subjects_to_store(struct hosted_stream *h, const struct forward_message *m,
+                                      const struct sealed_reply *response, int64_t now, struct byte_buf *out)
 {
     const struct copies c = {.delivery = h->shard->delivery,
                              .share = account_share(h->account),
@@ -254,7 +262,7 @@ void forward_list_copies(struct hosted_stream *h, const struct forward_message *
     if (!codec_subject_is_literal(mqtt_topic_of_stored_subject(m->subject)))
         return;
     if (response != NULL && c.share != NULL)
-        add_response_copy(&c, m, *response);
+        add_response_copy_to_list(&c, m, *response);
     if (m->from == NULL)
         add_mapped_copy(&c, FORWARD_DOMAIN, mqtt_topic_of_stored_subject(m->subject));
     else
@@ -263,8 +271,9 @@ void forward_list_copies(struct hosted_stream *h, const struct forward_message *
 
 /* ---- headers ---- */
 
-/* QUEUES_VIA lists either accounts or domains. Account names hold only within a domain, and a message that
- * has changed its account is new to every domain. So a hop drops the entries of the other kind. */
+/* The header QUEUES_VIA lists the accounts or the domains that the message has passed. A hop to another
+ * domain clears the accounts, because their names are local. A hop to another account clears the domains,
+ * because the message must still reach the new account in those domains. */
 bool forward_write_headers(const struct forward_message *m, slice hdr, enum forward_way way, bool keeps_id,
                            slice reply, struct byte_buf *out)
 {
@@ -280,7 +289,7 @@ bool forward_write_headers(const struct forward_message *m, slice hdr, enum forw
         hdr, (keeps_id && !is_singleton ? MQTT_KEEPS_ID : 0u) | (!is_service ? MQTT_KEEPS_REPLY : 0u), out);
     if (is_singleton) {
         buf_slice(out, SLICE_LIT("Nats-Msg-Id:" SEALED_ID_PREFIX));
-        buf_slice(out, slice_first(import_encrypted_reply_token(mqtt_topic_of_stored_subject(m->subject)),
+        buf_slice(out, slice_first(import_get_sealed_reply_token(mqtt_topic_of_stored_subject(m->subject)),
                                    SEALED_ID));
         buf_slice(out, SLICE_LIT("\r\n"));
     }
@@ -304,9 +313,11 @@ bool forward_write_headers(const struct forward_message *m, slice hdr, enum forw
 
 /* ---- republishing ---- */
 
-/* Writes the stored copy of a republished message, and returns whether it had a receiver. The live message
- * has no reply subject, so a copy with a Response Topic gets the header MQTT_UNVOUCHED. */
-static bool write_republished(struct hosted_stream *h, const struct stream_message *m, unsigned keeps)
+/* Writes the stored copy of a republished message, and returns whether it had a receiver. If the copy has a
+ * Response Topic, the header MQTT_UNVOUCHED stops service imports from routing responses to it. That matches
+ * the live message, which has no reply subject. */
+static bool store_copy_of_republished_msg(struct hosted_stream *h, const struct stream_message *m,
+                                          unsigned keeps)
 {
     struct byte_buf hdr = {0};
     mqtt_put_inherited_header_lines(m->hdr, keeps | MQTT_KEEPS_REPLY, &hdr);
@@ -316,23 +327,25 @@ static bool write_republished(struct hosted_stream *h, const struct stream_messa
     const struct js_outgoing out = {
         .to = m->subject, .reply = m->reply, .hdr = buf_view(&hdr), .data = m->data};
     const struct message copy = {.subject = out.to, .reply = out.reply, .hdr = out.hdr, .data = out.data};
-    const bool is_taken = !hdr.failed && (mqtt_relay_write(h->shard->delivery, h->account, &copy, NULL) ||
-                                          js_shard_send(h->shard, h->account, &out) == DELIVERY_YES);
+    const bool is_taken =
+        !hdr.failed && (mqtt_relay_submit_copy(h->shard->delivery, h->account, &copy, NULL) ||
+                        js_shard_send(h->shard, h->account, &out) == DELIVERY_YES);
     buf_free(&hdr);
     return is_taken;
 }
 
-static bool domain_has_messages_stream(const struct hosted_stream *h)
+static bool does_domain_have_mqtt_msgs(const struct hosted_stream *h)
 {
     bool unused;
     return catalog_find_capturing_stream(h->shard->node->meta, h->account->name, SLICE_LIT(QUEUES_TOPICS "_"),
                                          &unused) != 0;
 }
 
-/* Writes a stored copy whose sender awaits a PubAck. If this domain has no $MQTT_msgs, the PubAck is sent at
- * once, because a publisher does not wait for another domain. The reply subject's struct queue_order is for
- * the republishing stream, so $MQTT_msgs must not see it. Only the last token identifies the request. */
-static void write_copy_awaiting_ack(struct hosted_stream *h, struct stream_message m)
+/* Writes a stored copy whose publisher awaits a PubAck. If this domain has no $MQTT_msgs, it replies at once,
+ * because a publisher does not wait for another domain. The reply subject has a struct queue_order that is
+ * meant for the republishing stream, so its kind token is changed from MS to MR, which makes $MQTT_msgs
+ * ignore that. The publisher's server matches replies by the last token only. */
+static void send_copy_with_reply_subject(struct hosted_stream *h, struct stream_message m)
 {
     if (slice_starts(m.reply, SLICE_LIT(MQTT_COPIES_REPLY))) {
         const uint8_t *dot = memrchr(m.reply.ptr, '.', m.reply.len);
@@ -340,7 +353,7 @@ static void write_copy_awaiting_ack(struct hosted_stream *h, struct stream_messa
         (void)js_subscribe(&h->box, h->account, &h->mqtt.copied, HOSTED_TAG_COPIED, "%.*s.*",
                            (int)(dot - m.reply.ptr), (const char *)m.reply.ptr);
     }
-    if (!domain_has_messages_stream(h)) {
+    if (!does_domain_have_mqtt_msgs(h)) {
         js_shard_send(h->shard, h->account, &(struct js_outgoing){.to = m.reply});
         return;
     }
@@ -349,22 +362,23 @@ static void write_copy_awaiting_ack(struct hosted_stream *h, struct stream_messa
     if (order != NULL)
         order[2] = 'R';
     m.reply = codec_out_slice(&reply);
-    write_republished(h, &m, MQTT_KEEPS_ID); /* After a failure the publisher repeats its message. */
+    store_copy_of_republished_msg(h, &m,
+                                  MQTT_KEEPS_ID); /* If this fails, the publisher gets no ack and retries. */
 }
 
-/* A reply subject on `m` means that a stored copy awaits a PubAck; see mqtt/stream/republish.c. */
+/* Returns whether the republished message gets a stored copy. With a reply subject, a PubAck is awaited. */
 bool hosted_mqtt_store_republished_copy(struct hosted_stream *h, const struct stream_message *m)
 {
     if (!mqtt_copy_is_announced(m->hdr))
         return false;
     if (m->reply.len > 0 && mqtt_topic_of_stored_subject(m->subject).len > 0)
-        write_copy_awaiting_ack(h, *m);
+        send_copy_with_reply_subject(h, *m);
     if (stream_kind_is_reserved(h->kind) || m->subject.ptr[0] == '$')
         return false;
-    if (m->reply.len > 0 && domain_has_messages_stream(h))
+    if (m->reply.len > 0 && does_domain_have_mqtt_msgs(h))
         return true;
     SCOPED_OUT subject = MUST_JOIN(SLICE_LIT(QUEUES_TOPICS), m->subject);
-    return write_republished(
+    return store_copy_of_republished_msg(
         h, &(struct stream_message){.subject = codec_out_slice(&subject), .hdr = m->hdr, .data = m->data}, 0);
 }
 

@@ -1,5 +1,5 @@
-/* What the streams of MQTT have beyond other streams: the queues of the sessions (mqtt/queues/queues.h), and
- * checks of the domain of session records and staged QoS 2 messages. */
+/* The special behaviour of MQTT's streams: the sessions' queues (mqtt/queues/queues.h), and the checks that
+ * session records and staged QoS 2 messages belong to this domain. */
 #include "mqtt/delivery/copy.h"
 #include "mqtt/delivery/edge.h"
 #include "base/must.h"
@@ -119,10 +119,10 @@ static struct queues_share share_of(int64_t limit, int64_t used, int64_t own)
                : (struct queues_share){0, 0};
 }
 
-/* Updates the storage quotas of the other replicas' servers. A peer's reported usage includes its replica, so
- * this replica's size is subtracted when the report arrives. With a tier the report also includes a cache of
- * unknown size. */
-static void sample_shares(struct hosted_stream *h, const struct raft_group *g, int64_t now)
+/* Updates how much storage the other replicas' servers have for this stream. A peer's reported usage includes
+ * its own replica, which is assumed to be as large as the local one and is subtracted. The usage of a peer
+ * with a tier is ignored, because it includes a cache of unknown size. */
+static void update_replica_quotas(struct hosted_stream *h, const struct raft_group *g, int64_t now)
 {
     struct hosted_queues *q = h->mqtt.queues;
     const struct js_peers *peers = js_cluster_peers(h->shard->node->cluster);
@@ -165,13 +165,13 @@ static struct queues_share smallest_share(void *ctx)
 /* Returns whether the peer has a feature. `own` is this server. */
 typedef bool peer_feature_fn(const struct js_peer *, const struct js_peer *own);
 
-static bool supports_queues(const struct js_peer *p, const struct js_peer *)
+static bool supports_session_queues(const struct js_peer *p, const struct js_peer *)
 {
     return p->is_midge;
 }
 
-/* Returns whether the peer belongs to another JetStream, such as that of a hub or leaf node, which the system
- * account also shows. A single server without remotes announces no features. */
+/* Returns whether the peer belongs to another JetStream, such as that of a hub or leaf node that shares the
+ * system account. An unclustered peer that does not announce itself as midge counts as such. */
 static bool is_in_another_jetstream(const struct js_peer *p, const struct js_peer *own)
 {
     return p->jetstream &&
@@ -185,7 +185,7 @@ static bool supports_forwarding(const struct js_peer *p, const struct js_peer *o
 
 /* Returns an online server whose release lacks the feature, or NULL. A server without JetStream counts too,
  * since it may serve MQTT clients. */
-static const struct js_peer *find_older(const struct js_cluster *c, peer_feature_fn *knows)
+static const struct js_peer *find_older_server(const struct js_cluster *c, peer_feature_fn *knows)
 {
     const struct js_peers *peers = c != NULL ? js_cluster_peers(c) : NULL;
     for (size_t i = 0; peers != NULL && i < peers->count; i++) {
@@ -200,7 +200,7 @@ static const struct js_peer *find_older(const struct js_cluster *c, peer_feature
 static slice older_server(void *ctx)
 {
     const struct js_peer *p =
-        find_older(((const struct hosted_stream *)ctx)->shard->node->cluster, supports_queues);
+        find_older_server(((const struct hosted_stream *)ctx)->shard->node->cluster, supports_session_queues);
     return p != NULL && p->reported_at != 0 ? p->name : SLICE_EMPTY;
 }
 
@@ -220,12 +220,12 @@ static bool all_servers_support(const struct hosted_stream *h, peer_feature_fn *
         if (p == NULL || is_in_another_jetstream(p, peers->list) || !knows(p, peers->list))
             return false;
     }
-    return find_older(c, knows) == NULL;
+    return find_older_server(c, knows) == NULL;
 }
 
 static bool is_supported(void *ctx)
 {
-    return all_servers_support(ctx, supports_queues);
+    return all_servers_support(ctx, supports_session_queues);
 }
 
 static bool may_forward(void *ctx)
@@ -233,12 +233,12 @@ static bool may_forward(void *ctx)
     return all_servers_support(ctx, supports_forwarding);
 }
 
-bool hosted_forward_is_supported(const struct hosted_stream *h)
+bool hosted_forward_may_use_queues(const struct hosted_stream *h)
 {
     return all_servers_support(h, supports_forwarding);
 }
 
-bool hosted_forward_has_older_server(const struct hosted_stream *h)
+bool hosted_forward_has_unsupported_peer(const struct hosted_stream *h)
 {
     const struct js_cluster *c = h->shard->node->cluster;
     const struct js_peers *peers = c != NULL ? js_cluster_peers(c) : NULL;
@@ -261,7 +261,7 @@ void hosted_queues_find_problems(const struct hosted_stream *h, const struct fin
 {
     char text[FINDING_DETAIL_MAX];
     struct codec_out names = codec_out_on(text, sizeof text);
-    if (h->mqtt.queues != NULL && queues_describe_largest_if_store_fills(h->mqtt.queues->engine, &names))
+    if (h->mqtt.queues != NULL && queues_list_largest_if_space_is_low(h->mqtt.queues->engine, &names))
         problem_report(sink, PROBLEM_MQTT_FILLING, (struct finding){.account = h->account->name}, "%.*s",
                        LOG_SLICE(codec_out_slice(&names)));
     if (h->mqtt.queues != NULL && h->mqtt.queues->dropped > 0)
@@ -288,7 +288,7 @@ static bool account_captures_subject(void *ctx, slice subject)
 static bool reply_key(void *ctx, slice target, uint8_t key[QUEUES_REPLY_KEY])
 {
     static_assert((int)QUEUES_REPLY_KEY == (int)SEALED_KEY);
-    return hosted_forward_reply_key(((struct hosted_stream *)ctx)->mqtt.queues->forwarder, target, key);
+    return hosted_forward_get_reply_key(((struct hosted_stream *)ctx)->mqtt.queues->forwarder, target, key);
 }
 
 /* ---- the interest of an edge server ---- */
@@ -401,12 +401,12 @@ bool hosted_mqtt_update_leader_subscriptions(struct hosted_stream *h, bool leads
                         queues_address(q->engine));
 }
 
-bool hosted_mqtt_serve(struct hosted_stream *h, const struct internal_msg *l, int64_t now)
+bool hosted_mqtt_try_handle_message(struct hosted_stream *h, const struct internal_msg *l, int64_t now)
 {
     const struct stream_message m = {l->subject, l->reply, l->hdr, l->data};
     bool taken;
     if (l->tag == HOSTED_TAG_COPIED) {
-        mqtt_copies_confirm(h->engine, &m);
+        mqtt_copies_on_puback(h->engine, &m);
         return true;
     }
     if (!stream_keeps_up(h->engine, m.data.len))
@@ -448,7 +448,7 @@ static bool is_new_foreign_retained_topic(const struct hosted_stream *h, const s
 /* Returns whether this is a retained value that would take the last hundredth of the store, which is kept for
  * logins and removals. The queues stop earlier, so they cause no refusal here. A stream that is too small to
  * use up the reserve may go on. */
-static bool takes_reserve(struct hosted_stream *h, const struct stream_message *m)
+static bool would_use_space_kept_for_logins(struct hosted_stream *h, const struct stream_message *m)
 {
     if (m->data.len == 0 || h->kind != STREAM_KIND_MQTT_RETAINED || !hosted_stream_is_ready(h) ||
         !hosted_stream_leads(h))
@@ -473,12 +473,12 @@ bool hosted_mqtt_publish(struct hosted_stream *h, struct stream_publish *p, int6
 {
     slice id;
     if (p->message.hdr.len > 0 && mqtt_capture_parse_reply_subject(p->message.reply, &id))
-        return hosted_capture_publish(h, p, id, now);
+        return hosted_store_captured_message(h, p, id, now);
     if (!stream_kind_is_reserved(h->kind))
         return stream_publish(h->engine, p, now);
     if (h->mqtt.queues != NULL && hosted_stream_leads(h))
         return queues_publish(h->mqtt.queues->engine, p, now);
-    if (takes_reserve(h, &p->message)) {
+    if (would_use_space_kept_for_logins(h, &p->message)) {
         if (p->message.reply.len > 0)
             reply(h, p->message.reply,
                   SLICE_LIT("{\"error\":{\"code\":503,\"err_code\":10023,\"description\":"
@@ -486,7 +486,7 @@ bool hosted_mqtt_publish(struct hosted_stream *h, struct stream_publish *p, int6
         return true;
     }
     if (h->kind == STREAM_KIND_MQTT_RETAINED &&
-        !retained_fence_admit_write_unless_late(&h->mqtt.fence, p->message.subject, p->message.reply, now)) {
+        !retained_fence_admit_write(&h->mqtt.fence, p->message.subject, p->message.reply, now)) {
         reply(h, p->message.reply,
               SLICE_LIT("{\"error\":{\"code\":503,\"err_code\":10008,\"description\":\"" QUEUE_LATE_VALUE
                         "\"},\"stream\":\"$MQTT_rmsgs\",\"seq\":0}"));
@@ -509,7 +509,7 @@ void hosted_queues_turn(struct hosted_stream *h, int64_t now)
                                         atomic_load(&n->max_queued_bytes),
                                         atomic_load(&n->queues_give_way_to_all)};
     if (h->role.raft != NULL && hosted_stream_leads(h) && now - h->mqtt.queues->sampled_at >= REPORT_POLL)
-        sample_shares(h, h->role.raft, now);
+        update_replica_quotas(h, h->role.raft, now);
     /* The queues must release no message that a consumer which has yet to open may need. */
     bool waits = h->consumers.prepared.count > 0 || h->awaits_table;
     int64_t due =
@@ -530,9 +530,9 @@ void hosted_queues_turn(struct hosted_stream *h, int64_t now)
         js_shard_arm(h->shard, &h->mqtt.queues->timer, due, on_timer, h);
 }
 
-/* Returns whether the queues have used all their quota in a store that other streams use too. Queues that may
- * drop messages, as forwarding queues always may, begin to do so at 90 %. */
-static bool has_used_whole_quota(struct hosted_stream *h)
+/* Returns whether other streams exist and $MQTT_msgs uses over 85 % of the storage limit that it shares with
+ * them. With leaf links it is 94 %, as forwarding queues begin to drop messages only at 90 %. */
+static bool do_queues_crowd_out_other_streams(struct hosted_stream *h)
 {
     const struct js_node *n = h->shard->node;
     if (atomic_load_explicit(&n->other_streams, memory_order_relaxed) == 0 || n->queues_give_way_to_all)
@@ -545,7 +545,7 @@ static bool has_used_whole_quota(struct hosted_stream *h)
 bool hosted_queues_admit(struct hosted_stream *h)
 {
     const bool keeps_logins = queues_admit(h->mqtt.queues->engine);
-    if (keeps_logins && !has_used_whole_quota(h))
+    if (keeps_logins && !do_queues_crowd_out_other_streams(h))
         return true;
     log_limited_key(
         h->shard->node->options.log, LOG_WRN, SLICE_LIT("mqtt reserve"),
@@ -577,8 +577,8 @@ enum mqtt_ingress hosted_mqtt_classify_incoming(const struct hosted_stream *h, c
                : MQTT_INGRESS_MARK;
 }
 
-/* The MQTT_UNVOUCHED header goes after the first two lines, which other code reads by their position. */
-slice hosted_mqtt_mark_foreign_reply(slice hdr, struct byte_buf *out)
+/* Adds the header MQTT_UNVOUCHED. It goes after the first two lines, which other code reads by position. */
+slice hosted_mqtt_mark_reply_untrusted(slice hdr, struct byte_buf *out)
 {
     size_t at = 0;
     for (unsigned lines = 0; at < hdr.len && lines < 2; at++)
@@ -589,9 +589,11 @@ slice hosted_mqtt_mark_foreign_reply(slice hdr, struct byte_buf *out)
     return buf_view(out);
 }
 
-/* The excess lets MQTT clients log in and remove retained values; takes_reserve refuses new values. Session
- * records always pass while their own stream is within the limit, as after the limit was lowered. */
-int64_t hosted_mqtt_allowed_excess(const struct hosted_stream *h, int64_t bytes, int64_t limit, int64_t most)
+/* Returns by how many bytes $MQTT_sess or $MQTT_rmsgs may exceed the storage limit
+ * (mqtt_hooks.node.overdraft), so that clients can still log in and remove retained values. New retained
+ * values are refused. The result is INT64_MAX while all of $MQTT_sess would fit into those extra bytes. */
+int64_t hosted_mqtt_max_bytes_over_quota(const struct hosted_stream *h, int64_t bytes, int64_t limit,
+                                         int64_t most)
 {
     const bool has_one = stream_config(h->engine)->storage != STORE_MEMORY && limit > 0;
     if (h->kind != STREAM_KIND_MQTT_SESSIONS)

@@ -1,14 +1,13 @@
-/* Publishes the live copy of a message, and lets its acknowledgement wait for the stream that captures it
- * (mqtt/delivery/capture_request.h).
+/* Publishes a live message, and delays its acknowledgement until the user stream that listens on its subject
+ * has replied (mqtt/delivery/capture_request.h).
  *
- * A connection's messages for one stream form a *lane*, which is a pipeline (core/pipeline.h).
+ * A connection's messages for one stream form a *lane*, which is a pipeline (core/pipeline.h). A server that
+ * does not know the streams has a lane for each subject. It also sends the subject to the leader of
+ * $MQTT_msgs, which replies if no stream listens on it.
  *
- * A server that does not know the streams has a lane for each subject. It also asks the leader of the queues,
- * which replies in the stream's place if there is none.
- *
- * An MQTT 3.1.1 client repeats a refused message of QoS 1 on each new connection. So a connection's first
- * such message for a stream is a *trial*: the copy for the sessions and the client's later packets wait for
- * the stream's reply, in a lane for MQTT_SILENCE at most. */
+ * An MQTT 3.1.1 client resends a refused QoS 1 message on each new connection, and subscribers must not get a
+ * stored copy each time. So a connection's first QoS 1 message for a stream is a *trial*: its stored copy and
+ * the client's later packets wait for the stream's reply. In a lane they wait at most MQTT_SILENCE. */
 #include "base/must.h"
 #include "mqtt/core/pipeline.h"
 #include "mqtt/delivery/capture_request.h"
@@ -23,12 +22,12 @@ struct capture {
     struct mqtt_piped piped; /* first */
     struct mqtt_capture_lane *lane;
     struct mqtt_ack *ack;
-    uint64_t id; /* the message's ID; 0: the stream cannot recognize a repeat */
+    uint64_t id; /* the message ID for deduplication; 0: the stream cannot detect a retry */
     bool was_taken;
 };
 
 struct mqtt_capture_lane {
-    /* Must be the first member. Its `pause` timer starts the next check, or cleans up if the loop stops. */
+    /* Must be first. pipe.pause runs on_tick, which retries or gives up, also when the loop stops. */
     struct mqtt_pipeline pipe;
     struct mqtt_capture_lane *next;
     struct client *client;
@@ -57,7 +56,7 @@ struct mqtt_capture_trial {
     struct mqtt_ack *ack;
     struct mqtt_session *session; /* a reference, held while `copy` is set */
     struct mqtt_message *copy;    /* the copy for the sessions, or NULL */
-    uint64_t bit;                 /* the stream's bit in mqtt_captures.accepted */
+    uint64_t bit;                 /* the capturing stream's bit in mqtt_captures.accepted */
 };
 
 static bool awaits_first_stream_reply(const struct mqtt_ack *a)
@@ -66,7 +65,7 @@ static bool awaits_first_stream_reply(const struct mqtt_ack *a)
     return t != NULL && t->ack == a;
 }
 
-static void await_reply_to_first_publish(struct mqtt_ack *a, uint32_t key)
+static void begin_wait_for_first_stream_reply(struct mqtt_ack *a, uint32_t key)
 {
     struct mqtt_captures *all = &mqtt_of(a->client)->captures;
     const uint64_t bit = UINT64_C(1) << (key >> 1) % 64;
@@ -89,9 +88,11 @@ bool mqtt_capture_defer_session_copy(struct mqtt_ack *a, struct mqtt_session *s,
     return true;
 }
 
-/* Ends the wait for the stream's reply to a connection's first message, if `a` is for that message. The
- * caller must hold a wait on `a`. The client's next packets are handled before this function returns. */
-static void end_first_message_wait(struct mqtt_ack *a, bool is_refused)
+/* Does nothing unless `a` belongs to the connection's first QoS 1 message for a stream (the trial). Then it
+ * stores the deferred copy for the sessions, or drops it if the stream has refused the message, and resumes
+ * the connection. The client's next packets are handled before this returns. The caller must have counted
+ * itself in `a->waits`. */
+static void end_wait_for_first_stream_reply(struct mqtt_ack *a, bool is_refused)
 {
     struct client *c = a->client;
     struct mqtt_captures *all = &mqtt_of(c)->captures;
@@ -114,10 +115,10 @@ static void end_first_message_wait(struct mqtt_ack *a, bool is_refused)
 
 /* ---- outcomes ---- */
 
-/* Returns true if the client stays connected when the stream has not stored its message. Only the PUBACK of
- * MQTT 5 can report a full stream. Otherwise the client learns of it by a disconnect, and sends the message
- * again, unless ack_when_stream_full is set. A message that the stream can never accept is acknowledged,
- * because its client would repeat it for ever. */
+/* Returns true if the client stays connected when the stream has not stored its message. An MQTT 5 PUBACK can
+ * report a full stream. Otherwise a full or unavailable stream disconnects the client, so that it resends the
+ * message, unless ack_when_stream_full is set. A message that the stream can never accept is acknowledged,
+ * because its client would resend it for ever. */
 static bool may_client_stay_connected(const struct mqtt_ack *a, enum mqtt_outcome outcome)
 {
     return (outcome != MQTT_FULL && outcome != MQTT_TRANSIENT) ||
@@ -134,7 +135,7 @@ static void report_failure(struct mqtt_ack *a, const struct mqtt_js_response *an
         a->client->label, mqtt_error_text(&answer->error, why), LOG_SLICE(answer->stream));
     if (!may_client_stay_connected(a, answer->outcome)) {
         mqtt_ack_fail(a, answer);
-        end_first_message_wait(a, true);
+        end_wait_for_first_stream_reply(a, true);
     } else if (a->type == CODEC_MQTT_PUBACK) {
         a->reason = answer->outcome == MQTT_FULL ? MQTT_QUOTA : MQTT_UNSPECIFIED;
     }
@@ -151,7 +152,7 @@ static bool is_stored(const struct mqtt_reply *reply, struct mqtt_js_response *a
 static void on_reply(void *ctx, const struct mqtt_reply *reply);
 static void on_tick(void *ctx, const struct mqtt_reply *unused);
 
-/* Publishes `m`, the message of `x`. Returns false, unsent, on allocation failure or a stopped loop. */
+/* Publishes `m`, the message of `x`. Sends nothing and returns false on allocation failure or shutdown. */
 static bool send_attempt(struct capture *x, enum mqtt_attempt attempt, struct origin *from, struct message *m,
                          bool is_certain)
 {
@@ -185,7 +186,7 @@ static bool send_attempt(struct capture *x, enum mqtt_attempt attempt, struct or
     return true;
 }
 
-/* Resends a message, or ends it if its stream is gone. After an allocation failure the next check retries. */
+/* Resends a message, or gives it up if no stream captures it. After an allocation failure it is retried. */
 static void repeat(struct capture *x)
 {
     const struct mqtt_account *a = mqtt_of(x->lane->client)->account;
@@ -206,8 +207,8 @@ static void free_capture_pipeline(struct mqtt_capture_lane *l)
     free(l);
 }
 
-/* Settles the acknowledgement of the pipeline's first message. That may add further messages. */
-static void end_first(struct mqtt_capture_lane *l)
+/* Removes the first message and releases its ack. The client's next packets may then add further messages. */
+static void remove_first_message(struct mqtt_capture_lane *l)
 {
     struct capture *x = (struct capture *)l->pipe.first;
     struct mqtt_ack *a = x->ack;
@@ -215,19 +216,19 @@ static void end_first(struct mqtt_capture_lane *l)
     mqtt_of(l->client)->captures.bytes -= x->piped.size;
     mqtt_message_drop(x->piped.message);
     free(x);
-    end_first_message_wait(a, false);
+    end_wait_for_first_stream_reply(a, false);
     mqtt_ack_settle(a);
 }
 
-/* Settles the acknowledgements of the finished messages, and resends the others if the stream may have missed
- * or refused them. This may free the pipeline. */
+/* Removes the finished messages from the front, and resends the others if the stream may have missed or
+ * refused them. This may free the pipeline. */
 static void advance(struct mqtt_capture_lane *l)
 {
     struct client *c = l->client;
     net_conn_hold(&c->conn);
     while (l->pipe.first != NULL && l->pipe.first->has_ended) {
         while (l->pipe.first != NULL && l->pipe.first->has_ended)
-            end_first(l);
+            remove_first_message(l);
         const bool resends = l->pipe.first != NULL && (l->has_repeated || l->pipe.first->call == NULL);
         l->has_repeated = false;
         for (struct mqtt_piped *p = l->pipe.first; resends && p != NULL; p = p->next) {
@@ -241,7 +242,7 @@ static void advance(struct mqtt_capture_lane *l)
 }
 
 /* Fails all messages in the pipeline, and frees the pipeline. */
-static void give_up(struct mqtt_capture_lane *l, const char *why, bool is_timeout)
+static void fail_pipeline(struct mqtt_capture_lane *l, const char *why, bool is_timeout)
 {
     struct mqtt_js_response failure = MQTT_FAILURE(why);
     failure.outcome = MQTT_TRANSIENT;
@@ -253,8 +254,8 @@ static void give_up(struct mqtt_capture_lane *l, const char *why, bool is_timeou
     advance(l);
 }
 
-/* Returns whether the pipeline's messages need no more retries. A disconnected client resends its QoS 1
- * messages. The server must retry a released QoS 2 message until the client returns to repeat the PUBREL. */
+/* Returns true if retries may stop: the client has disconnected, and will resend its QoS 1 messages. A
+ * released QoS 2 message is retried until the client reconnects and can repeat its PUBREL. */
 static bool is_abandoned(const struct mqtt_capture_lane *l)
 {
     for (const struct mqtt_piped *p = l->pipe.first; p != NULL; p = p->next) {
@@ -268,13 +269,13 @@ static void on_tick(void *ctx, const struct mqtt_reply *)
 {
     struct mqtt_capture_lane *l = ctx;
     struct capture *x = (struct capture *)l->pipe.first;
-    const int64_t waited = mqtt_pipeline_waited(&l->pipe);
+    const int64_t waited = mqtt_pipeline_head_age(&l->pipe);
     for (const struct mqtt_piped *p = l->pipe.first; waited >= MQTT_SILENCE && p != NULL; p = p->next)
-        end_first_message_wait(ack_of(p), false);
+        end_wait_for_first_stream_reply(ack_of(p), false);
     if (is_abandoned(l) || !mqtt_pipeline_pause(&l->pipe, TICK, on_tick)) {
-        give_up(l, mqtt_request_failure_reason(l->pipe.loop), false);
+        fail_pipeline(l, mqtt_request_failure_reason(l->pipe.loop), false);
     } else if (waited >= mqtt_of(l->client)->host->api_timeout) {
-        give_up(l, "it has not replied within js_api_timeout", true);
+        fail_pipeline(l, "it has not replied within js_api_timeout", true);
     } else if (x->piped.call == NULL || mqtt_pipeline_is_overdue(&l->pipe, MQTT_SILENCE)) {
         l->pipe.tried_at = l->pipe.loop->now;
         l->has_repeated = true;
@@ -289,7 +290,8 @@ static void on_reply(void *ctx, const struct mqtt_reply *reply)
     struct mqtt_capture_lane *l = x->lane;
     SCOPED_RESPONSE answer;
     const bool stored = is_stored(reply, &answer);
-    /* A disconnect before the earlier acks are sent would make the client repeat those messages too. */
+    /* A full stream's refusal of a connection's first message ends the connection. Retry until earlier
+     * messages have been acknowledged, or the client would send them again after it reconnects. */
     const bool is_final = answer.outcome != MQTT_TRANSIENT &&
                           (answer.outcome != MQTT_FULL || !awaits_first_stream_reply(x->ack) ||
                            x->ack->dropped || mqtt_of(l->client)->acks == x->ack);
@@ -299,9 +301,9 @@ static void on_reply(void *ctx, const struct mqtt_reply *reply)
     if (x->piped.has_ended)
         advance(l);
     else if (&x->piped == l->pipe.first &&
-             !mqtt_pipeline_pause(&l->pipe, MQTT_REFUSAL_PAUSE + mqtt_backoff(mqtt_pipeline_waited(&l->pipe)),
-                                  on_tick))
-        give_up(l, reply->failed != NULL ? reply->failed : "out of memory", false);
+             !mqtt_pipeline_pause(
+                 &l->pipe, MQTT_REFUSAL_PAUSE + mqtt_backoff(mqtt_pipeline_head_age(&l->pipe)), on_tick))
+        fail_pipeline(l, reply->failed != NULL ? reply->failed : "out of memory", false);
 }
 
 /* ---- new messages ---- */
@@ -349,7 +351,7 @@ static bool publish_and_await_stream_puback(struct origin *from, struct message 
     QUEUE_APPEND(&l->pipe, &x->piped, next);
     all->bytes += x->piped.size;
     mqtt_ack_wait(a);
-    await_reply_to_first_publish(a, captor.stream);
+    begin_wait_for_first_stream_reply(a, captor.stream);
     return send_attempt(x,
                         how.is_repeat      ? MQTT_ATTEMPT_REPEAT
                         : m->reply.len > 0 ? MQTT_ATTEMPT_REQUEST
@@ -359,12 +361,12 @@ static bool publish_and_await_stream_puback(struct origin *from, struct message 
 
 /* ---- confirmed_subjects ---- */
 
-static void on_confirmed_subject_ack(void *ctx, const struct mqtt_reply *reply)
+static void on_puback_for_confirmed_subjects(void *ctx, const struct mqtt_reply *reply)
 {
     SCOPED_RESPONSE answer;
     if (!is_stored(reply, &answer))
         report_failure(ctx, &answer);
-    end_first_message_wait(ctx, false);
+    end_wait_for_first_stream_reply(ctx, false);
     mqtt_ack_settle(ctx);
 }
 
@@ -376,32 +378,32 @@ static bool is_listed(const struct mqtt_settings *settings, slice subject)
     return found;
 }
 
-/* Publishes on one of the confirmed_subjects. Only the message's own reply subject reaches a stream of
- * another domain or account. Only the client retries, because a resend reaches the subscribers too. */
-static bool publish_on_confirmed_subject(const struct mqtt_publisher *s, struct message *m,
-                                         struct mqtt_ack *a)
+/* Publishes on a subject in the option confirmed_subjects. An ordinary reply subject requests the PubAck, as
+ * it can cross domains and accounts. There is no retry, because subscribers would get a duplicate. */
+static bool publish_with_puback_reply_subject(const struct mqtt_publisher *s, struct message *m,
+                                              struct mqtt_ack *a)
 {
     char room[MQTT_REPLY_MAX];
     const int64_t most = s->account->host->api_timeout;
     const struct mqtt_request q = {
         .kind = "CP", .timeout = most < MQTT_SHORT_RETRY_TIMEOUT ? most : MQTT_SHORT_RETRY_TIMEOUT};
-    m->reply = mqtt_expect_reply(s->account, s->loop, &q, on_confirmed_subject_ack, a, room);
+    m->reply = mqtt_expect_reply(s->account, s->loop, &q, on_puback_for_confirmed_subjects, a, room);
     if (m->reply.len == 0)
         return false;
     mqtt_ack_wait(a);
-    await_reply_to_first_publish(a, 0);
+    begin_wait_for_first_stream_reply(a, 0);
     mqtt_deliver_live(s->account, s->loop, s->from, m);
     m->reply = SLICE_EMPTY;
     return true;
 }
 
-bool mqtt_publish_awaiting_stream(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a,
-                                  struct mqtt_live_copy how)
+bool mqtt_publish_and_await_puback(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a,
+                                   struct mqtt_live_copy how)
 {
     const struct mqtt_settings settings = mqtt_settings_now(s->account->host);
     const struct mqtt_captor captor = find_capturing_stream(s->account, &settings, m->subject);
     if ((captor.stream == 0 || !captor.is_certain) && is_listed(&settings, m->subject))
-        return publish_on_confirmed_subject(s, m, a);
+        return publish_with_puback_reply_subject(s, m, a);
     if (captor.stream != 0)
         return publish_and_await_stream_puback(s->from, m, a, how, captor);
     if (!how.is_repeat)

@@ -211,11 +211,11 @@ static bool may_be_reply(const struct mqtt_publisher *s, slice topic)
            !api_guard_reaches_api(d, s->account->account, topic);
 }
 
-/* The live copy of a QoS 2 message after its PUBREL. It is published after the stored copy, whose duplicate
- * check shows whether an earlier PUBREL has published the message. */
+/* The live message that a PUBREL releases. It is published only after $MQTT_msgs has acknowledged the stored
+ * copy, because a duplicate there means that an earlier PUBREL has already published it. */
 struct release {
     struct mqtt_ack *ack;
-    struct mqtt_message *live; /* The live message, with the reply subject in place of the payload. */
+    struct mqtt_message *live; /* It has no body, so its `payload` field is reused for the reply subject. */
     uint64_t id;
 };
 
@@ -228,7 +228,7 @@ static uint64_t hash_of_qos2_message_id(const struct mqtt_publication *p)
 static bool was_qos2_release_interrupted(const struct mqtt_publication *p, const struct mqtt_ack *a)
 {
     return a != NULL && a->type == CODEC_MQTT_PUBCOMP &&
-           mqtt_interrupted_release_hash(a->session, a->id) == (uint32_t)hash_of_qos2_message_id(p);
+           mqtt_get_interrupted_msg_id_hash(a->session, a->id) == (uint32_t)hash_of_qos2_message_id(p);
 }
 
 static void on_qos2_copy_stored(void *ctx, const struct mqtt_message *stored,
@@ -245,7 +245,7 @@ static void on_qos2_copy_stored(void *ctx, const struct mqtt_message *stored,
     const struct mqtt_live_copy how = {r->id, .is_repeat = answer->duplicate && !a->staged_here};
     if (answer->outcome == MQTT_DONE && a->staged != 0) /* `staged` is 0 if the retained write failed. */
         a->release_mark = (uint32_t)r->id;
-    if (answer->outcome == MQTT_DONE && !mqtt_publish_awaiting_stream(&s, &m, a, how))
+    if (answer->outcome == MQTT_DONE && !mqtt_publish_and_await_puback(&s, &m, a, how))
         mqtt_ack_fail(a, &MQTT_NO_MEMORY);
     mqtt_message_drop(r->live);
     free(r);
@@ -265,8 +265,8 @@ static void publish_birth_certificate(const struct mqtt_publisher *s, const stru
     free(to);
 }
 
-static bool write_copy(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy,
-                       mqtt_written_fn *fn, void *ctx)
+static bool write_stored_copy_and_delay_ack(struct mqtt_ack *a, struct mqtt_session *s,
+                                            struct mqtt_message *copy, mqtt_written_fn *fn, void *ctx)
 {
     if (!mqtt_write(s, copy, MQTT_WRITE_ORDERED | MQTT_WRITE_ACKED, fn, ctx))
         return false;
@@ -277,18 +277,19 @@ static bool write_copy(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_m
 
 void mqtt_store_deferred_session_copy(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy)
 {
-    if (!write_copy(a, s, copy, on_stored, a))
+    if (!write_stored_copy_and_delay_ack(a, s, copy, on_stored, a))
         mqtt_ack_fail(a, &MQTT_FAILURE(mqtt_request_failure_reason(s->loop)));
 }
 
-/* Stores the copy for sessions, and calls `fn` with the outcome. Returns false on allocation failure. */
+/* Stores `p` in $MQTT_msgs, and calls `fn` with the outcome. Returns false on allocation failure. */
 static bool store(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice to,
                   struct mqtt_ack *a, mqtt_written_fn *fn, void *ctx)
 {
     SCOPED_OUT hdr = {};
     slice block = pub_header(s, p, true, &hdr);
     struct mqtt_message *copy = block.len > 0 ? mqtt_message_new(to, block, p->payload, 0) : NULL;
-    return mqtt_capture_defer_session_copy(a, s->session, copy) || write_copy(a, s->session, copy, fn, ctx);
+    return mqtt_capture_defer_session_copy(a, s->session, copy) ||
+           write_stored_copy_and_delay_ack(a, s->session, copy, fn, ctx);
 }
 
 static bool release(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice to,
@@ -339,12 +340,12 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     if (ok && a == NULL)
         publish_without_client_ack(s, &p, slice_make(to, len), &m);
     else if (ok && (is_repeat || a->is_marked))
-        ok = mqtt_publish_awaiting_stream(
+        ok = mqtt_publish_and_await_puback(
             s, &m, a, (struct mqtt_live_copy){hash_of_qos2_message_id(&p), .is_repeat = true});
     else if (ok && a->type == CODEC_MQTT_PUBCOMP)
         ok = release(s, &p, slice_make(to, len), &m, a);
     else if (ok)
-        ok = mqtt_publish_awaiting_stream(s, &m, a, (struct mqtt_live_copy){.id = 0}) &&
+        ok = mqtt_publish_and_await_puback(s, &m, a, (struct mqtt_live_copy){.id = 0}) &&
              store(s, &p, slice_make(to, len), a, on_stored, a);
     if (!ok)
         fail_for_memory(s, a);

@@ -27,9 +27,9 @@ static void forward_reply_to_publisher(struct held_ack *h)
     mqtt_held_ack_free(h);
 }
 
-static bool must_hold_reply_for_copy(const struct mqtt_reply *r)
+static bool must_hold_reply_until_copy_stored(const struct mqtt_reply *r)
 {
-    enum { WRONG_STREAM = 10060 }; /* how a Go server or 0.6.0 refuses MQTT_ONLY_COPY_LINE */
+    enum { WRONG_STREAM = 10060 }; /* how a Go server or midge 0.6.0 refuses MQTT_ONLY_COPY_LINE */
     if (slice_starts(r->data, SLICE_LIT("{\"stream\"")))
         return true;
     SCOPED_RESPONSE answer;
@@ -37,18 +37,18 @@ static bool must_hold_reply_for_copy(const struct mqtt_reply *r)
     return answer.error.err_code == WRONG_STREAM;
 }
 
-static void on_original_ack(void *ctx, const struct mqtt_reply *r)
+static void on_reply_to_original_write(void *ctx, const struct mqtt_reply *r)
 {
     struct held_ack *h = ctx;
     buf_slice(&h->ack, r->data);
     if (r->failed != NULL)
         mqtt_held_ack_free(h);
-    else if (h->copy == NULL || !must_hold_reply_for_copy(r))
+    else if (h->copy == NULL || !must_hold_reply_until_copy_stored(r))
         forward_reply_to_publisher(h);
 }
 
-/* After a permanent refusal of the copy the publisher gets its reply too, because a repeat would not help. */
-static void on_copy_ack(void *ctx, const struct mqtt_reply *r)
+/* If the copy is refused permanently, the publisher still gets its PubAck, because a retry would not help. */
+static void on_stored_copy_puback(void *ctx, const struct mqtt_reply *r)
 {
     struct held_ack *h = ctx;
     SCOPED_RESPONSE answer;
@@ -60,8 +60,8 @@ static void on_copy_ack(void *ctx, const struct mqtt_reply *r)
         forward_reply_to_publisher(h);
 }
 
-struct held_ack *mqtt_hold_ack(struct mqtt_account *a, struct net_loop *l, struct mqtt_held_ack *held,
-                               char room[MQTT_REPLY_MAX], slice *confirmation)
+struct held_ack *mqtt_delay_puback(struct mqtt_account *a, struct net_loop *l, struct mqtt_held_ack *held,
+                                   char room[MQTT_REPLY_MAX], slice *confirmation)
 {
     static_assert(sizeof held->room >= MQTT_REPLY_MAX);
     uint8_t text[sizeof "MS." + QUEUE_ORDER_TEXT], token[QUEUE_ORDER_TEXT];
@@ -81,8 +81,8 @@ struct held_ack *mqtt_hold_ack(struct mqtt_account *a, struct net_loop *l, struc
                                           .hash = codec_out_slice(&middle),
                                           .timeout = timeout,
                                           .handle = &h->original};
-    *confirmation = mqtt_expect_reply(a, l, &copy, on_copy_ack, h, room);
-    held->instead = mqtt_expect_reply(a, l, &original, on_original_ack, h, held->room);
+    *confirmation = mqtt_expect_reply(a, l, &copy, on_stored_copy_puback, h, room);
+    held->instead = mqtt_expect_reply(a, l, &original, on_reply_to_original_write, h, held->room);
     if (confirmation->len > 0 && held->instead.len > 0)
         return h;
     mqtt_held_ack_free(h);

@@ -13,7 +13,7 @@
 
 #define HDR_SIZE 25 /* Bytes of the header block with "NATS/1.0", Nmqtt-Pub and the empty line. */
 
-enum { CONFLICTS_MAX = 8, CAPTURED_MAX = 4 << 20 /* bytes that may wait for capturing streams */ };
+enum { CONFLICTS_MAX = 8, CAPTURED_MAX = 4 << 20 /* bytes that may await PubAcks of user streams */ };
 /* Bytes of the header block that a stream stores, and of midge's own lines in it without their names. */
 enum { STORED_HDR_MAX = 65535, OWN_LINES_MAX = 384 };
 
@@ -99,7 +99,7 @@ void mqtt_ack_settle(struct mqtt_ack *a)
         mqtt_message_drop(a->staging);
         a->staging = NULL;
         if (a->release_mark != 0)
-            mqtt_set_interrupted_release(a->session, a->id, a->release_mark);
+            mqtt_save_interrupted_pubrel_id(a->session, a->id, a->release_mark);
     }
     if (a->session != NULL)
         mqtt_session_settle(a->session);
@@ -369,7 +369,7 @@ static void stage(struct client *c, const struct codec_mqtt_publish *p, slice sa
 static void clear_pubrel_progress(struct mqtt_ack *a)
 {
     a->release_mark = 0;
-    mqtt_set_interrupted_release(a->session, a->id, 0);
+    mqtt_save_interrupted_pubrel_id(a->session, a->id, 0);
 }
 
 /* Another connection of the session may have deleted the staged message first. */
@@ -408,15 +408,15 @@ static unsigned hex_digit(uint8_t c)
 /* The ID includes the domain and a hash of the timestamp, because other domains and a recreated stream use
  * the same sequences. $MQTT_msgs recognizes this form, and remembers it beyond its duplicate window
  * (jetstream/stream/rules.c). */
-slice mqtt_release_id(const struct mqtt_account *a, const struct mqtt_js_message *staged,
-                      char out[MQTT_RECORD_SUBJECT])
+slice mqtt_qos2_message_id(const struct mqtt_account *a, const struct mqtt_js_message *staged,
+                           char out[MQTT_RECORD_SUBJECT])
 {
     snprintf(out, MQTT_RECORD_SUBJECT, "q2-%s%llu-%x", a->token, (unsigned long long)staged->seq,
              (unsigned)hash_bytes(staged->time, 0));
     return slice_str(out);
 }
 
-slice mqtt_pubrel_record_subject(const struct mqtt_js_message *staged, struct codec_out *out)
+slice mqtt_put_release_record_subject(const struct mqtt_js_message *staged, struct codec_out *out)
 {
     char suffix[24];
     snprintf(suffix, sizeof suffix, "-%llu", (unsigned long long)staged->seq);
@@ -439,7 +439,7 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
         return;
     }
     unsigned nibble = flags.len < 2 ? 0 : hex_digit(flags.ptr[1]);
-    mqtt_release_id(mqtt_of(a->client)->account, staged, msg_id);
+    mqtt_qos2_message_id(mqtt_of(a->client)->account, staged, msg_id);
     SCOPED_OUT lines = {.grow = array_grow_out};
     slice reply = SLICE_EMPTY;
     mqtt_properties_lines(staged->hdrs, &lines);
@@ -478,7 +478,7 @@ static void end_release(struct mqtt_ack *a, struct mqtt_js_response *answer)
 }
 
 /* Retries can reorder the replies, so each release waits for the earlier ones. */
-static void complete_loaded_pubrels_in_order(struct mqtt_ack *a)
+static void complete_pubrels_in_order(struct mqtt_ack *a)
 {
     struct client *c = a->client;
     struct mqtt *m = mqtt_of(c);
@@ -494,7 +494,7 @@ static void complete_loaded_pubrels_in_order(struct mqtt_ack *a)
     net_conn_unhold(&c->conn);
 }
 
-static void on_mapped_copy_reply(void *ctx, const struct mqtt_reply *r)
+static void on_leaf_peer_store_reply(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
     SCOPED_RESPONSE answer;
@@ -502,19 +502,20 @@ static void on_mapped_copy_reply(void *ctx, const struct mqtt_reply *r)
     if (r->failed != NULL || answer.outcome == MQTT_TRANSIENT)
         mqtt_ack_fail(a, &answer);
     mqtt_ack_settle(a); /* As in on_pubrel_record_loaded. NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
-    complete_loaded_pubrels_in_order(a);
+    complete_pubrels_in_order(a);
 }
 
-/* Repeats the write of a message that an earlier PUBREL has stored, so that a server beyond a leaf link
- * stores its mapped copy. Returns false if there is no reply to wait for. */
-static bool request_mapped_copy(struct mqtt_ack *a, slice id)
+/* An earlier PUBREL has stored this message. The server beyond a leaf link maps its subject, and has not
+ * stored a copy under the new subject yet. This repeats the write, with a header that makes that server store
+ * only the copy. Returns false if there is no reply to wait for. */
+static bool ask_leaf_peer_to_store_mapped_copy(struct mqtt_ack *a, slice id)
 {
     const struct mqtt_js_message *staged = &a->loaded->message;
     SCOPED_OUT hdr = {.grow = array_grow_out};
     slice topic, flags;
     if (!codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &topic) || topic.len == 0 ||
         !codec_headers_get_unchecked(staged->hdrs, SLICE_LIT("Nmqtt-Pub"), &flags))
-        return false; /* The caller's release() then refuses the message. */
+        return false; /* The staged message is malformed, so handling the PUBREL will fail. */
     SCOPED_OUT subject = MUST_JOIN(SLICE_LIT(QUEUES_TOPICS), topic);
     codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:2\r\n"));
     if (flags.len >= 2 && (hex_digit(flags.ptr[1]) & 1) &&
@@ -529,7 +530,7 @@ static bool request_mapped_copy(struct mqtt_ack *a, slice id)
                                    .hdr = codec_out_slice(&hdr),
                                    .body = staged->data};
     const bool sent = codec_out_ok(&hdr) && mqtt_send_request(a->session->account, a->client->conn.loop, &q,
-                                                              on_mapped_copy_reply, a);
+                                                              on_leaf_peer_store_reply, a);
     if (sent)
         mqtt_ack_wait(a);
     else
@@ -545,15 +546,15 @@ static void on_pubrel_record_loaded(void *ctx, const struct mqtt_reply *r)
     slice unused;
     if (mqtt_parse_response(r, &answer))
         a->is_marked = slice_eq(answer.message.data,
-                                mqtt_release_id(mqtt_of(a->client)->account, &a->loaded->message, id));
+                                mqtt_qos2_message_id(mqtt_of(a->client)->account, &a->loaded->message, id));
     else if (answer.outcome != MQTT_ABSENT)
         mqtt_ack_fail(a, &answer);
     const bool waits = a->is_marked &&
                        codec_headers_get_unchecked(answer.message.hdrs, SLICE_LIT(MQTT_UNCOPIED), &unused) &&
-                       request_mapped_copy(a, answer.message.data);
-    mqtt_ack_settle(a); /* The wait for the staged message is still open, so `a` lives on. */
+                       ask_leaf_peer_to_store_mapped_copy(a, answer.message.data);
+    mqtt_ack_settle(a); /* `a->waits` still counts the load of the staged message, so `a` is not freed. */
     if (!waits)
-        complete_loaded_pubrels_in_order(a); /* NOLINT(clang-analyzer-unix.Malloc) */
+        complete_pubrels_in_order(a); /* NOLINT(clang-analyzer-unix.Malloc) */
 }
 
 /* Handles a QoS 2 message loaded for a PUBREL. An earlier connection may have begun to release it. */
@@ -562,9 +563,9 @@ static void on_loaded(void *ctx, const struct mqtt_reply *r)
     struct mqtt_ack *a = ctx;
     SCOPED_OUT subject = MUST_OUT;
     const bool may_have_mark = mqtt_parse_response(r, a->loaded) && a->loaded->has_message && !a->staged_here;
-    if (!may_have_mark ||
-        !load_staged(a, mqtt_pubrel_record_subject(&a->loaded->message, &subject), on_pubrel_record_loaded))
-        complete_loaded_pubrels_in_order(a);
+    if (!may_have_mark || !load_staged(a, mqtt_put_release_record_subject(&a->loaded->message, &subject),
+                                       on_pubrel_record_loaded))
+        complete_pubrels_in_order(a);
 }
 
 void mqtt_on_pubrel(struct client *c, uint16_t id)
@@ -653,15 +654,15 @@ static void refuse_properties(struct client *c, const struct codec_mqtt_publish 
     ack_without_write(c, p, MQTT_NOT_ACCEPTED);
 }
 
-void mqtt_stamp_publisher(struct account *a, const struct client *c, slice subject, struct codec_out *lines)
+void mqtt_apply_publisher_stamp(struct account *a, const struct client *c, slice subject,
+                                struct codec_out *lines)
 {
     const struct share *share = account_share(a);
     if (!stamp_is_enabled_for_account(share) || !codec_out_ok(lines))
         return;
     const bool is_named = c != NULL && c->stamp != NULL && stamp_applies_to_subject(share, subject);
     struct codec_out stamped = {.grow = array_grow_out};
-    stamp_copy_headers_replacing_stamp(&stamped, codec_out_slice(lines),
-                                       is_named ? slice_str(c->stamp) : SLICE_EMPTY);
+    stamp_replace_in_headers(&stamped, codec_out_slice(lines), is_named ? slice_str(c->stamp) : SLICE_EMPTY);
     free(lines->ptr);
     *lines = stamped;
 }
@@ -679,7 +680,7 @@ static void map_and_publish(struct client *c, const struct codec_mqtt_publish *p
     SCOPED_OUT lines = {.grow = array_grow_out}, reply = MUST_OUT;
     if (p->properties.len > 0)
         mqtt_properties_read(p->properties, mqtt_wall_ns(mqtt_of(c)->host) / 1000000, &lines, &reply);
-    mqtt_stamp_publisher(client_account(c), c, subject, &lines);
+    mqtt_apply_publisher_stamp(client_account(c), c, subject, &lines);
     const struct mqtt_publication pub = {.subject = subject,
                                          .payload = p->payload,
                                          .qos = p->qos,
@@ -710,13 +711,13 @@ static bool has_response_topic_to_authorize(const struct client *c, slice proper
            mqtt_property_find(properties, CODEC_MQTT_RESPONSE_TOPIC, &topic);
 }
 
-bool mqtt_response_topic_check_awaits_peer(struct client *c, slice subject, slice properties)
+bool mqtt_is_response_topic_check_pending(struct client *c, slice subject, slice properties)
 {
     SCOPED_OUT lines = {.grow = array_grow_out}, reply = MUST_OUT;
     if (!has_response_topic_to_authorize(c, properties))
         return false;
     mqtt_properties_read(properties, 0, &lines, &reply);
-    return client_must_wait_for_reply_subject_check(c, subject, codec_out_slice(&reply));
+    return client_publish_awaits_peer(c, subject, codec_out_slice(&reply));
 }
 
 bool mqtt_pause_for_response_topic_check(struct client *c, const struct codec_mqtt_publish *p)
@@ -725,9 +726,9 @@ bool mqtt_pause_for_response_topic_check(struct client *c, const struct codec_mq
         return false;
     slice topic = topic_of(c, p);
     if (topic.len == 0)
-        return true; /* The connection is closed. */
+        return true; /* topic_of has closed the connection. */
     uint8_t *text = must_malloc(MQTT_SUBJECT_ROOM(topic.len));
-    bool waits = mqtt_response_topic_check_awaits_peer(
+    bool waits = mqtt_is_response_topic_check_pending(
         c, slice_make(text, mqtt_subject_of(topic, false, text)), p->properties);
     free(text);
     if (waits)

@@ -40,33 +40,34 @@ struct mqtt_publisher {
  * writes. */
 void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publication *p, struct mqtt_ack *a);
 
-/* Stores the copy that mqtt_capture_defer_session_copy deferred, and makes `a` wait. Takes the reference. */
+/* Stores the copy that mqtt_capture_defer_session_copy deferred, and takes its reference. `a` awaits it. */
 void mqtt_store_deferred_session_copy(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy);
 
-/* [loop] Passes a live copy to the account's subscribers. */
+/* [loop] Delivers an MQTT publish on its own subject to the account's subscribers. */
 void mqtt_deliver_live(struct mqtt_account *a, struct net_loop *l, struct origin *from, struct message *m);
 
-/* capture.c: the live copy of a message that is acknowledged. */
+/* capture.c: the options for publishing a live message whose client awaits an acknowledgement. */
 struct mqtt_live_copy {
-    uint64_t id;    /* The ID by which a stream recognizes the repeats of a client, or 0. */
+    uint64_t id;    /* The message ID by which a stream detects the client's retries, or 0. */
     bool is_repeat; /* The subscribers have had the message already, so only a stream gets it. */
 };
-/* Publishes the live copy, and lets `a` wait for the stream that captures it. Returns false on allocation
- * failure, and the caller then fails `a`. */
-bool mqtt_publish_awaiting_stream(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a,
-                                  struct mqtt_live_copy how);
-/* Returns true, and takes the reference, if the sessions' copy must wait for a capturing stream's reply. */
+/* Publishes the live message. If a user stream listens on its subject, `a` waits for that stream's PubAck.
+ * Returns false on allocation failure, and the caller then fails `a`. */
+bool mqtt_publish_and_await_puback(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a,
+                                   struct mqtt_live_copy how);
+/* Returns true, and takes the reference to `copy`, if storing it must wait for a user stream's PubAck. */
 bool mqtt_capture_defer_session_copy(struct mqtt_ack *a, struct mqtt_session *s, struct mqtt_message *copy);
 
 /* publish.c: applies the account's `stamp_publisher` to the header lines of a message. `c` is NULL for a will
  * that comes from a session record, because other users can write to that record. */
-void mqtt_stamp_publisher(struct account *a, const struct client *c, slice subject, struct codec_out *lines);
+void mqtt_apply_publisher_stamp(struct account *a, const struct client *c, slice subject,
+                                struct codec_out *lines);
 
 /* publish.c: returns whether the check of the response topic among these properties has to wait for a peer
- * (client_must_wait_for_reply_subject_check). Call it again after MQTT_VERDICT_POLL. */
-bool mqtt_response_topic_check_awaits_peer(struct client *c, slice subject, slice properties);
+ * (client_publish_awaits_peer). Call it again after MQTT_VERDICT_POLL. */
+bool mqtt_is_response_topic_check_pending(struct client *c, slice subject, slice properties);
 #define MQTT_VERDICT_POLL (NS_PER_SECOND / 1000)
-/* Pauses the connection while a response topic's check awaits a peer. Returns true to parse `p` again. */
+/* Returns true if the caller must not handle `p` now, as a peer's check of its Response Topic is pending. */
 bool mqtt_pause_for_response_topic_check(struct client *c, const struct codec_mqtt_publish *p);
 void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p);
 /* Counts a message and returns whether the client may publish it. Logs a refusal. */
@@ -74,10 +75,10 @@ bool mqtt_admit(struct client *c, struct message *m);
 /* Handles PUBREL: publishes the staged message, deletes it and sends PUBCOMP. */
 void mqtt_on_pubrel(struct client *c, uint16_t id);
 /* Writes the Nats-Msg-Id under which this staged message is released, and returns it. */
-slice mqtt_release_id(const struct mqtt_account *a, const struct mqtt_js_message *staged,
-                      char out[MQTT_RECORD_SUBJECT]);
-/* Appends and returns the subject that records a staged QoS 2 message as released (upkeep/releases.c). */
-slice mqtt_pubrel_record_subject(const struct mqtt_js_message *staged, struct codec_out *out);
+slice mqtt_qos2_message_id(const struct mqtt_account *a, const struct mqtt_js_message *staged,
+                           char out[MQTT_RECORD_SUBJECT]);
+/* Appends and returns the subject of a staged QoS 2 message's release record (upkeep/releases.c). */
+slice mqtt_put_release_record_subject(const struct mqtt_js_message *staged, struct codec_out *out);
 /* Discards the pending acknowledgements of a connection that is closing. */
 void mqtt_drop_acks(struct client *c);
 /* Returns the client as a publisher. The result borrows from the client. */
@@ -95,7 +96,7 @@ void mqtt_ack_settle(struct mqtt_ack *a);
 struct mqtt_will *mqtt_will_new(const struct codec_mqtt_connect *p);
 /* Publishes and frees s->will if it is due, unless its user may no longer publish it. */
 void mqtt_will_settle(struct mqtt_session *s);
-/* Returns whether only another site can check the user of the session's will. */
+/* Returns whether the will's user logged in at another site, so this server cannot check its permissions. */
 bool mqtt_will_needs_remote_login_check(const struct mqtt_session *s);
 /* Returns whether the check of the will's user must wait for an account to load. `w` may be NULL. */
 bool mqtt_will_awaits_account(const struct mqtt_host *h, const struct mqtt_will *w);

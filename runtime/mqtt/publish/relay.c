@@ -19,9 +19,9 @@ struct arrival {
     struct arrival *next;
     struct mqtt_relay *relay;
     struct mqtt_message *message;
-    struct queue_order order; /* The message's position in its publisher's order, unless it is local. */
+    struct queue_order order; /* The publisher's ID and message number; unset with `is_local`. */
     bool is_local;
-    char reply[]; /* The subject on which a local message is confirmed. It may be empty. */
+    char reply[]; /* With `is_local`: the subject on which the copy's PubAck is passed on, or empty. */
 };
 
 struct mqtt_relay {
@@ -61,7 +61,8 @@ static void end_arrival(struct arrival *a)
 
 static void write_waiting(struct mqtt_relay *r);
 
-/* Confirms the message to its publisher, also after a permanent refusal, when a repeat would be in vain. */
+/* Sends the publisher a successful PubAck, even if $MQTT_msgs has refused the copy for good, because a retry
+ * would not help. After a transient failure or a lack of room it sends nothing. */
 static void confirm(const struct arrival *a, const struct mqtt_js_response *answer)
 {
     struct mqtt_session *s = a->relay->session;
@@ -80,7 +81,7 @@ static void on_written(void *ctx, const struct mqtt_message *, const struct mqtt
     if (answer->has_error)
         warn(r, mqtt_error_text(&answer->error, why));
     if (answer->has_error && answer->outcome == MQTT_TRANSIENT && r->session->account->host->only_relays)
-        r->session->account->link.store = 0; /* The stream may be gone, so forget its ID. */
+        r->session->account->link.store = 0; /* $MQTT_msgs may be gone, so look up its ID again. */
     confirm(ctx, answer);
     r->writing--;
     end_arrival(ctx);
@@ -103,9 +104,9 @@ static void write_waiting(struct mqtt_relay *r)
     }
 }
 
-/* Records the number of a message from another domain, and returns false for a repeat. Repeats occur because
- * a publisher's retries for its own domain arrive here too. */
-static bool record_foreign_message_if_new(struct mqtt_relay *r, const struct arrival *a, int64_t now)
+/* Records the publisher's sequence number of a message from another domain, and returns false if it was seen
+ * before. The relay sees every write of the publisher to its own $MQTT_msgs, and so its retries too. */
+static bool record_publisher_seq_if_new(struct mqtt_relay *r, const struct arrival *a, int64_t now)
 {
     if (now >= r->sweep_at) {
         r->sweep_at = now + QUEUE_NUMBERS_SWEEP;
@@ -119,7 +120,8 @@ static bool record_foreign_message_if_new(struct mqtt_relay *r, const struct arr
     return true;
 }
 
-/* If the lookup fails, the messages are still written, but without their order. */
+/* Handles the reply to the relay's request for the ID of $MQTT_msgs. If the request has failed, messages are
+ * still written, but the stream cannot enforce their order. */
 static void on_lookup(void *ctx, const struct mqtt_reply *reply)
 {
     struct mqtt_relay *r = ctx;
@@ -130,7 +132,9 @@ static void on_lookup(void *ctx, const struct mqtt_reply *reply)
     write_waiting(r);
 }
 
-/* Requests the ID of $MQTT_msgs, which ordered writes need. A server with MQTT learns it from pings. */
+/* Requests the ID of $MQTT_msgs, without which the stream cannot enforce the order of the relay's writes.
+ * Only a server without an MQTT listener needs this. Other servers learn the ID from the stream's reply to
+ * their ping of its session queues. */
 static void request_msgs_stream_id(struct mqtt_relay *r)
 {
     struct mqtt_account *a = r->session->account;
@@ -144,7 +148,7 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
 {
     struct arrival *a = CONTAINER_OF(task, struct arrival, task);
     struct mqtt_relay *r = a->relay;
-    if (!a->is_local && !record_foreign_message_if_new(r, a, l->now)) {
+    if (!a->is_local && !record_publisher_seq_if_new(r, a, l->now)) {
         end_arrival(a);
         return;
     }
@@ -182,8 +186,9 @@ static bool post(struct mqtt_relay *r, slice subject, const struct message *m,
     return true;
 }
 
-/* A write to another domain's stream only passes through, so its PubAck does not wait for the copy. */
-static bool is_held(const struct mqtt_account *a, const struct mqtt_relay_copy *copy)
+/* Returns whether the PubAck of a leaf node's write must wait until its mapped copy is stored (held_ack.h).
+ * It need not wait if the write is meant for another domain's $MQTT_msgs. */
+static bool must_delay_puback(const struct mqtt_account *a, const struct mqtt_relay_copy *copy)
 {
     const uint32_t store = a->link.store;
     struct queue_order order;
@@ -191,28 +196,29 @@ static bool is_held(const struct mqtt_account *a, const struct mqtt_relay_copy *
            (store == 0 || !queue_order_read(copy->held->publisher, &order) || order.store == store);
 }
 
-static bool post_copy(struct mqtt_relay *r, struct net_loop *l, const struct mqtt_relay_copy *copy)
+static bool queue_copy_for_relay(struct mqtt_relay *r, struct net_loop *l, const struct mqtt_relay_copy *copy)
 {
     struct mqtt_account *a = r->session->account;
     struct message m = copy->message;
     char room[MQTT_REPLY_MAX];
-    if (!is_held(a, copy))
+    if (!must_delay_puback(a, copy))
         return !a->host->ending && post(r, m.subject, &m, NULL);
-    struct held_ack *h = a->host->ending ? NULL : mqtt_hold_ack(a, l, copy->held, room, &m.reply);
+    struct held_ack *h = a->host->ending ? NULL : mqtt_delay_puback(a, l, copy->held, room, &m.reply);
     copy->held->is_refused = h == NULL || !post(r, m.subject, &m, NULL);
     if (h != NULL && copy->held->is_refused)
         mqtt_held_ack_free(h);
     return !copy->held->is_refused;
 }
 
-bool mqtt_relay_publish_once(struct mqtt_account *a, struct delivery *d, const struct mqtt_relay_copy *copy)
+bool mqtt_relay_publish_without_retry(struct mqtt_account *a, struct delivery *d,
+                                      const struct mqtt_relay_copy *copy)
 {
     struct message m = copy->message;
     struct message_sizes sizes;
     char room[MQTT_REPLY_MAX];
-    if (!is_held(a, copy))
+    if (!must_delay_puback(a, copy))
         return false;
-    copy->held->is_refused = mqtt_hold_ack(a, d->loop, copy->held, room, &m.reply) == NULL;
+    copy->held->is_refused = mqtt_delay_puback(a, d->loop, copy->held, room, &m.reply) == NULL;
     message_sizes(&m, &sizes);
     if (!copy->held->is_refused)
         delivery_publish_inside(d, &(struct origin){.from = FROM_INTERNAL}, a->account, &m);
@@ -223,7 +229,7 @@ static bool relay_message_from_own_domain(struct mqtt_relay_hook *hook, struct n
                                           const struct mqtt_relay_copy *copy)
 {
     struct mqtt_relay *r = CONTAINER_OF(hook, struct mqtt_relay, hook);
-    return (r->session->account->link.store != 0 || copy->held != NULL) && post_copy(r, l, copy);
+    return (r->session->account->link.store != 0 || copy->held != NULL) && queue_copy_for_relay(r, l, copy);
 }
 
 static char *offer(struct mqtt_relay_hook *hook, const struct origin *from, slice subject,
@@ -258,14 +264,14 @@ static struct mqtt_relay *new_relay(struct mqtt_account *a, struct net_loop *l)
     return r;
 }
 
-void mqtt_relay_new(struct mqtt_account *a)
+void mqtt_relay_create_for_account(struct mqtt_account *a)
 {
     a->relay = new_relay(a, &a->host->clients->loops->loops[0]);
 }
 
 bool mqtt_relay_accept_copy(struct mqtt_account *a, struct net_loop *l, const struct mqtt_relay_copy *copy)
 {
-    return post_copy(a->relay, l, copy);
+    return queue_copy_for_relay(a->relay, l, copy);
 }
 
 void mqtt_relay_start(struct mqtt_account *a, struct net_loop *l)

@@ -1,12 +1,12 @@
 /* relay.h: stores the QoS 1 and 2 messages of other JetStream domains for the sessions of this one.
  *
- * A publisher retries only for its own domain. So the server at which such a message arrives over a leaf
- * connection writes it like a message of its own clients (writer.c), and the stream ignores the original. A
- * clustered leaf node does not relay for its hub, which sends to the stream's leader directly.
+ * A publisher retries only for its own domain. So the server that receives the message over a leaf connection
+ * writes it like a message of its own clients (writer.c), and the stream ignores the original. A clustered
+ * leaf node does not relay for its hub, which sends to the stream's leader directly.
  *
- * The relay also writes the copies that this server makes: of a message that one of its streams republishes,
- * that it maps beyond a link without a forwarding queue, or that responds through a service import. A server
- * without MQTT has a relay only for those, from an account's first copy on.
+ * The relay also stores copies of messages that a stream republishes, of mapped messages from a leaf link
+ * without a forwarding queue, and of responses through a service import. A server without an MQTT listener
+ * has a relay only for those, and creates it at an account's first copy.
  *
  * Owner thread: the first loop. Limits: at most 32 MiB wait in memory, and a message is retried for two
  * minutes after it has reached the head of the queue. Further messages are not relayed, and get only the
@@ -21,11 +21,14 @@
  * later. */
 void mqtt_relay_start(struct mqtt_account *a, struct net_loop *l);
 /* [any] Sets a->relay on a server that has no MQTT listener. */
-void mqtt_relay_new(struct mqtt_account *a);
-/* [any loop] Returns whether the account's relay will write the copy. A reply subject then gets a PubAck. */
+void mqtt_relay_create_for_account(struct mqtt_account *a);
+/* [any loop] Returns whether the account's relay will write the copy. If so, the copy's reply subject, if it
+ * has one, later gets a PubAck. */
 bool mqtt_relay_accept_copy(struct mqtt_account *a, struct net_loop *l, const struct mqtt_relay_copy *copy);
-/* [any loop] Publishes a copy once, for an account without a relay. The publisher's PubAck waits for it. */
-bool mqtt_relay_publish_once(struct mqtt_account *a, struct delivery *d, const struct mqtt_relay_copy *copy);
+/* [any loop] For an account without a relay: publishes the copy with no retry, and delays the original's
+ * PubAck until it is stored. Returns false and publishes nothing if this server cannot delay that PubAck. */
+bool mqtt_relay_publish_without_retry(struct mqtt_account *a, struct delivery *d,
+                                      const struct mqtt_relay_copy *copy);
 /* Returns the number of messages that wait. `r` may be NULL. */
 unsigned mqtt_relay_pending(const struct mqtt_relay *r);
 /* Frees the relay after the loops have ended. `r` may be NULL. */

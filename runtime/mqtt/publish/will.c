@@ -51,7 +51,7 @@ static struct mqtt_will *copy_with_login(struct client *c, const struct mqtt_wil
     return copy;
 }
 
-/* Gives the will its user, and its account's mapping. Returns false on allocation failure. */
+/* Records the client's user in the will, and maps the will's subject. Returns false on allocation failure. */
 static bool bind_will(struct client *c)
 {
     struct mqtt_will mapped = *mqtt_of(c)->will;
@@ -103,7 +103,7 @@ static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w
     char msg_id[MQTT_NAME] = "";
     SCOPED_OUT lines = {.grow = array_grow_out}, reply = MUST_OUT;
     const struct mqtt_stamp client = {slice_str(s->session->hash), s->session->lifecycle.connected};
-    if (w->retain && mqtt_sync_has_client_left_domain(s->account->sync, w->subject, client))
+    if (w->retain && mqtt_sync_has_later_foreign_write(s->account->sync, w->subject, client))
         return;
     /* The message ID deduplicates a repeated will. A clean start publishes the previous connection's will
      * under its own connect time, and so adds "-last". On a single server, a closing connection stores its
@@ -113,7 +113,7 @@ static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w
                  (long long)s->session->lifecycle.connected,
                  s->session->client != NULL && !s->session->active ? "-last" : "");
     mqtt_properties_read(w->properties, mqtt_wall_ns(s->account->host) / 1000000, &lines, &reply);
-    mqtt_stamp_publisher(s->account->account, s->client, w->subject, &lines);
+    mqtt_apply_publisher_stamp(s->account->account, s->client, w->subject, &lines);
     const struct mqtt_publication p = {.subject = w->subject,
                                        .payload = w->payload,
                                        .qos = w->qos,
@@ -138,14 +138,14 @@ bool mqtt_will_needs_remote_login_check(const struct mqtt_session *s)
 {
     if (s->will == NULL)
         return false;
-    struct login_record_check check = mqtt_will_make_login_check(s->account, s->will);
+    struct login_record_check check = mqtt_make_will_login_check(s->account, s->will);
     return login_record_refusal(&check) == NULL && check.incomplete;
 }
 
 /* Checks the login of a will whose connection has ended, and logs a refusal or an incomplete check. */
 static bool is_still_allowed(const struct mqtt_session *s, const struct mqtt_will *w)
 {
-    struct login_record_check check = mqtt_will_make_login_check(s->account, w);
+    struct login_record_check check = mqtt_make_will_login_check(s->account, w);
     const char *refusal = login_record_refusal(&check);
     check.incomplete = check.incomplete && w->site_verdict == MQTT_SITE_SILENT;
     if (refusal == NULL && w->site_verdict == MQTT_SITE_REFUSES)
@@ -165,7 +165,7 @@ static bool is_still_allowed(const struct mqtt_session *s, const struct mqtt_wil
 
 bool mqtt_will_awaits_account(const struct mqtt_host *h, const struct mqtt_will *w)
 {
-    return w != NULL && login_record_awaits_account(h->clients, w->login);
+    return w != NULL && login_record_is_account_loading(h->clients, w->login);
 }
 
 void mqtt_will_settle(struct mqtt_session *s)

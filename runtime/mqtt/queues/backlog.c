@@ -15,7 +15,7 @@ enum {
     /* The most filters that are passed to the store, which uses them to skip messages without reading
      * them. */
     STORE_FILTERS_MAX = 64,
-    LOOK_BATCHES_MAX = 16384 / QUEUES_BATCH, /* The most reads for one request about a queue's messages. */
+    LOOK_BATCHES_MAX = 16384 / QUEUES_BATCH, /* The most batch reads for one count of a queue's messages. */
 };
 
 /* ---- the ring ---- */
@@ -392,9 +392,9 @@ enum store_rc queue_refill(struct queues *t, struct queue *q)
     return rc;
 }
 
-/* Adds the unexpired matches in from..last to *count. If `q` is NULL, only `filter` selects the messages. */
-static bool add_unexpired(struct queues *t, const struct queue *q, struct store_filter filter, uint64_t from,
-                          uint64_t last, uint64_t *count)
+/* Adds the filter's unexpired messages in from..last to *count. `q` may be NULL. False means incomplete. */
+static bool count_unexpired_in_range(struct queues *t, const struct queue *q, struct store_filter filter,
+                                     uint64_t from, uint64_t last, uint64_t *count)
 {
     static const struct queue none;
     struct batch b = {.next = from};
@@ -415,7 +415,7 @@ static bool add_unexpired(struct queues *t, const struct queue *q, struct store_
 bool queue_count_unexpired(struct queues *t, const struct queue *q, uint64_t *count)
 {
     *count = queue_messages(q);
-    if (!queue_has_expired_unsent(t, q))
+    if (!queue_has_expired_unsent_message(t, q))
         return true;
     *count = 0;
     for (uint32_t i = 0; i < q->listed; i++)
@@ -423,14 +423,14 @@ bool queue_count_unexpired(struct queues *t, const struct queue *q, uint64_t *co
     slice subjects[STORE_FILTERS_MAX];
     SCOPED_BUF text = {0};
     const struct store_filter filter = {.subjects = subjects, .count = cover_filters(q, subjects, &text)};
-    return q->rest == 0 || add_unexpired(t, q, filter, q->rest_from, q->newest, count);
+    return q->rest == 0 || count_unexpired_in_range(t, q, filter, q->rest_from, q->newest, count);
 }
 
-bool queues_count_unexpired_for(struct queues *t, const struct holder_consumer *c, uint64_t *count)
+bool queues_count_unexpired_backlog(struct queues *t, const struct holder_consumer *c, uint64_t *count)
 {
     *count = 0;
-    return add_unexpired(t, NULL, (struct store_filter){.subjects = &c->filter, .count = 1}, c->delivered + 1,
-                         stream_visible(t->stream), count);
+    return count_unexpired_in_range(t, NULL, (struct store_filter){.subjects = &c->filter, .count = 1},
+                                    c->delivered + 1, stream_visible(t->stream), count);
 }
 
 /* Raises the position of each paused filter to at least `position`, and returns the lowest of their

@@ -1,5 +1,5 @@
-/* Bounds the queues by their limits, the expiry of messages and, with queues_give_way_to_all, the room in the
- * store. A queue always drops its oldest messages, because that only moves its position. */
+/* Drops messages from queues at their limits, on expiry and, with queues_give_way_to_all, when the store is
+ * nearly full. A queue always drops its oldest messages, which only moves its position. */
 #include "mqtt/queues/queues_private.h"
 
 #include "jetstream/stream/backpressure.h"
@@ -73,7 +73,7 @@ static bool is_offline(const struct queues *t, const struct queue *q)
 /* Returns whether the queue drops messages when the store is nearly full. A forwarding queue does, because no
  * publisher waits for it. A session that lags only briefly does not, so that a burst is refused instead of
  * lost. */
-static bool drops_when_store_is_full(const struct queues *t, const struct queue *q)
+static bool must_drop_msgs_if_store_is_full(const struct queues *t, const struct queue *q)
 {
     const bool is_behind = queue_messages(q) > q->reader.sent;
     if (queue_is_forwarding(q))
@@ -83,7 +83,7 @@ static bool drops_when_store_is_full(const struct queues *t, const struct queue 
            (is_offline(t, q) || (is_behind && t->now - q->behind_at >= QUEUES_STUCK_AFTER));
 }
 
-static bool may_any_queue_drop_when_full(const struct queues *t)
+static bool has_droppable_queues(const struct queues *t)
 {
     return t->term.limits.give_way || t->term.followers > 0;
 }
@@ -138,7 +138,7 @@ static bool withholds_too_much(const struct queues *t, const struct queue *q)
             (l->bytes > 0 && q->withheld.bytes > l->bytes));
 }
 
-bool queue_has_expired_unsent(const struct queues *t, const struct queue *q)
+bool queue_has_expired_unsent_message(const struct queues *t, const struct queue *q)
 {
     uint32_t sent = q->reader.sent;
     return queue_messages(q) > sent &&
@@ -174,7 +174,7 @@ enum store_rc queue_trim(struct queues *t, struct queue *q)
         q->group != NULL ? skip_delivered_messages(t, q) : queue_drop_withheld(t, q, withholds_too_much);
     if (rc != STORE_OK)
         return rc;
-    if (!drops_when_store_is_full(t, q))
+    if (!must_drop_msgs_if_store_is_full(t, q))
         q->excess = 0;
     if (q->group != NULL && t->now - q->behind_at < GROUP_GRACE)
         return STORE_OK;
@@ -189,7 +189,7 @@ enum store_rc queue_trim(struct queues *t, struct queue *q)
         const char *reason = expired ? NULL : exceeded(t, q, exempt(t, q));
         if (!expired && reason == NULL)
             return STORE_OK;
-        if (!expired && q->excess == 0 && queue_has_expired_unsent(t, q)) {
+        if (!expired && q->excess == 0 && queue_has_expired_unsent_message(t, q)) {
             queue_recount_unsent(t, q);
             return STORE_MORE;
         }
@@ -247,7 +247,7 @@ bool queues_admit(const struct queues *t)
 static uint64_t above(const struct queues *t, const struct queue *q, uint64_t level)
 {
     uint64_t bytes = (t->term.limits.give_way ? q->withheld.bytes : 0) +
-                     (drops_when_store_is_full(t, q) ? queue_bytes(q) : 0);
+                     (must_drop_msgs_if_store_is_full(t, q) ? queue_bytes(q) : 0);
     return bytes > level ? bytes - level : 0;
 }
 
@@ -271,7 +271,7 @@ static uint64_t droppable_bytes(const struct queues *t)
         uint64_t bytes = above(t, q, 0);
         sum += bytes;
         largest = bytes > largest ? bytes : largest;
-        if (!drops_when_store_is_full(t, q) && queue_bytes(q) > largest_spared)
+        if (!must_drop_msgs_if_store_is_full(t, q) && queue_bytes(q) > largest_spared)
             largest_spared = queue_bytes(q);
     }
     return largest_spared > largest && largest_spared > stream_bytes(t) / 2 ? 0 : sum;
@@ -338,7 +338,7 @@ static uint64_t allowance_of(struct queues_share s)
 static uint64_t kept_bytes(const struct queues *t, struct queues_room room, const struct queues_share *nearer)
 {
     uint64_t half = nearer != NULL ? nearer->limit / 2 : room.is_disk ? 0 : room.limit / 2;
-    half = t->term.limits.give_way ? half : 0; /* Forwarding queues alone reserve no room. */
+    half = t->term.limits.give_way ? half : 0; /* Only queues that may drop messages keep a claim. */
     return t->term.relief.claim < half ? t->term.relief.claim : half;
 }
 
@@ -351,7 +351,7 @@ void queues_relieve(struct queues *t)
 {
     struct queues_relief *r = &t->term.relief;
     const struct stream_config *config = stream_config(t->stream);
-    if (!may_any_queue_drop_when_full(t) && !r->dropping)
+    if (!has_droppable_queues(t) && !r->dropping)
         return;
     if (t->now < r->next_at || stream_visible(t->stream) < r->awaited ||
         config->retention != RETENTION_INTEREST)
@@ -389,7 +389,7 @@ void queues_relieve(struct queues *t)
 
 bool queues_make_room(struct queues *t, uint64_t bytes)
 {
-    if (!may_any_queue_drop_when_full(t))
+    if (!has_droppable_queues(t))
         return false;
     const struct queues_room room = t->sink.room(t->sink.ctx);
     if (room.limit == 0)
@@ -408,7 +408,7 @@ bool queues_make_room(struct queues *t, uint64_t bytes)
 
 /* ---- the warning before the store is full ---- */
 
-/* Returns the bytes that the stream may still add on its fullest server, or UINT64_MAX. */
+/* Returns the bytes that the stream may still add on its fullest server, or UINT64_MAX without a limit. */
 static uint64_t room_left(const struct queues *t, struct queues_room room, uint64_t bytes)
 {
     const struct queues_share share = t->sink.smallest_share(t->sink.ctx);
@@ -416,12 +416,12 @@ static uint64_t room_left(const struct queues *t, struct queues_room room, uint6
     return room.limit > 0 && room.free < there ? room.free : there;
 }
 
-static uint64_t bytes_held(const struct queue *q)
+static uint64_t bytes_kept_by_queue(const struct queue *q)
 {
     return queue_bytes(q) + q->withheld.bytes;
 }
 
-bool queues_describe_largest_if_store_fills(const struct queues *t, struct codec_out *out)
+bool queues_list_largest_if_space_is_low(const struct queues *t, struct codec_out *out)
 {
     enum { NAMED = 3, LABEL_SHOWN = 40 };
     const struct queue *largest[NAMED + 1] = {NULL};
@@ -434,7 +434,9 @@ bool queues_describe_largest_if_store_fills(const struct queues *t, struct codec
     EACH_QUEUE(t, q)
     {
         size_t at = NAMED;
-        for (; at > 0 && bytes_held(q) > (largest[at - 1] != NULL ? bytes_held(largest[at - 1]) : 0); at--)
+        for (; at > 0 &&
+               bytes_kept_by_queue(q) > (largest[at - 1] != NULL ? bytes_kept_by_queue(largest[at - 1]) : 0);
+             at--)
             largest[at] = largest[at - 1];
         largest[at] = q;
     }
@@ -445,7 +447,7 @@ bool queues_describe_largest_if_store_fills(const struct queues *t, struct codec
         codec_out_put(out, slice_str(queue_kind_text(q)));
         codec_out_byte(out, ' ');
         codec_quote(out, slice_first(q->label, LABEL_SHOWN));
-        snprintf(size, sizeof size, " holds %llu KiB", (unsigned long long)(bytes_held(q) >> 10));
+        snprintf(size, sizeof size, " holds %llu KiB", (unsigned long long)(bytes_kept_by_queue(q) >> 10));
         codec_out_put(out, slice_str(size));
     }
     return largest[0] != NULL;

@@ -104,7 +104,8 @@ static void load_entry(struct queues *t, slice name, uint64_t seq, slice data)
     SCOPED_BUF rules = {0};
     struct queue *q = queue_slot(t, name);
     queue_clear(t, q);
-    if (data.len > 0 && !(queue_spec_read(data, &spec) && queue_spec_take_long_permissions(&spec, &rules)) &&
+    if (data.len > 0 &&
+        !(queue_spec_read(data, &spec) && queue_spec_extract_long_permissions(&spec, &rules)) &&
         !rules.failed) {
         char line[100];
         snprintf(line, sizeof line, "the queue entry at sequence %llu cannot be read",

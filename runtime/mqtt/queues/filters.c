@@ -11,9 +11,9 @@ enum { PREFIX = sizeof QUEUES_TOPICS - 1 };
 
 /* ---- matching ---- */
 
-/* Returns whether the filter holds this message, whose subject is known to match it. As MQTT requires, a
- * filter that begins with a wildcard does not hold a topic that begins with "$". The filter of a group does,
- * because the group's consumer delivers such topics, and so does that of a forwarding queue. */
+/* Returns whether the filter keeps this matching message in its queue. As MQTT requires, a filter that begins
+ * with a wildcard excludes topics that begin with "$". The filters of forwarding queues include them, and so
+ * do those of shared subscriptions, whose consumers deliver such topics. */
 bool queue_filter_holds(const struct queue_filter *f, uint64_t seq, slice subject)
 {
     return seq > f->position && (f->paused || seq > f->queue->floor) &&
@@ -60,7 +60,7 @@ bool queue_withholds(struct queues *t, const struct queue *q, uint64_t seq, slic
 }
 
 /* Returns the sequence that a QUEUES_PIN filter keeps in the stream, and 0 for any other filter. */
-static uint64_t seq_kept_in_stream_by_filter(const struct queue_filter *f)
+static uint64_t pinned_seq_of(const struct queue_filter *f)
 {
     const slice prefix = SLICE_LIT(QUEUES_TOPICS QUEUES_PIN);
     uint64_t seq = 0;
@@ -72,16 +72,16 @@ static uint64_t seq_kept_in_stream_by_filter(const struct queue_filter *f)
     return seq;
 }
 
-static bool is_ordinary_topic_filter(void *, void *filter)
+static bool is_topic_filter_not_pin(void *, void *filter)
 {
-    return seq_kept_in_stream_by_filter(filter) == 0;
+    return pinned_seq_of(filter) == 0;
 }
 
 bool queues_have_pinned_message(struct queues *t, uint64_t seq)
 {
     char subject[sizeof QUEUES_TOPICS QUEUES_PIN + 20];
     snprintf(subject, sizeof subject, QUEUES_TOPICS QUEUES_PIN "%llu", (unsigned long long)seq);
-    return !filter_index_each(t->term.filters, slice_str(subject), is_ordinary_topic_filter, NULL);
+    return !filter_index_each(t->term.filters, slice_str(subject), is_topic_filter_not_pin, NULL);
 }
 
 static int compare_spec(const void *spec, const void *filter)
@@ -129,9 +129,9 @@ void queue_remove_filters(struct queues *t, struct queue *q)
     for (size_t i = 0; i < q->filter_count; i++) {
         struct queue_filter *f = &q->filters[i];
         filter_index_remove(t->term.filters, f->subject, f);
-        if (seq_kept_in_stream_by_filter(f) != 0) {
+        if (pinned_seq_of(f) != 0) {
             t->term.pins--;
-            buf_u64(&t->term.released, seq_kept_in_stream_by_filter(f));
+            buf_u64(&t->term.released, pinned_seq_of(f));
         }
     }
     free(q->filters);
@@ -181,7 +181,7 @@ static bool replace_filters(struct queues *t, struct queue *q, const struct queu
                                              f.parent, f.paused, f.restricted};
         if (f.inherits && removes)
             all[count - 1].position = inherited_position(q, &all[count - 1]);
-        if (old == NULL && seq_kept_in_stream_by_filter(&all[count - 1]) == 0 && !is_for_domain)
+        if (old == NULL && pinned_seq_of(&all[count - 1]) == 0 && !is_for_domain)
             t->sink.wants(t->sink.ctx, subject);
     }
     qsort(all, count, sizeof *all, compare_filters);
@@ -192,7 +192,7 @@ static bool replace_filters(struct queues *t, struct queue *q, const struct queu
     for (; q->filter_count < count; q->filter_count++) {
         q->has_paused |= all[q->filter_count].paused;
         filter_index_add(t->term.filters, all[q->filter_count].subject, &all[q->filter_count]);
-        t->term.pins += seq_kept_in_stream_by_filter(&all[q->filter_count]) != 0;
+        t->term.pins += pinned_seq_of(&all[q->filter_count]) != 0;
     }
     return true;
 }
@@ -257,7 +257,7 @@ bool queues_report_filters(const struct queues *t)
     EACH_QUEUE(t, q)
     {
         for (size_t i = 0; i < q->filter_count; i++) {
-            if (seq_kept_in_stream_by_filter(&q->filters[i]) == 0 && !queue_forwards_to_domain(q))
+            if (pinned_seq_of(&q->filters[i]) == 0 && !queue_forwards_to_domain(q))
                 t->sink.wants(t->sink.ctx, q->filters[i].subject);
         }
     }

@@ -1,4 +1,4 @@
-/* Forwarding queues (wire.h): what they leave out, and how the follower's stream stores their messages. */
+/* Forwarding queues (wire.h): which messages they skip, and how the receiving stream stores the others. */
 #include "base/log.h"
 #include "mqtt/delivery/edge.h"
 #include "mqtt/delivery/forward.h"
@@ -56,8 +56,8 @@ bool queues_followers_have_changed(struct queues *t)
     return have_changed;
 }
 
-void queues_report_followers(const struct queues *t, void (*fn)(void *ctx, slice target, slice own_reply),
-                             void *ctx)
+void queues_for_each_forwarding_queue(const struct queues *t,
+                                      void (*fn)(void *ctx, slice target, slice own_reply), void *ctx)
 {
     uint8_t order[QUEUE_ORDER_TEXT];
     char reply[sizeof ".MS." + QUEUE_ORDER_TEXT + 23];
@@ -97,7 +97,7 @@ bool queues_delete_empty_account_queues(struct queues *t, int64_t now)
     return are_left;
 }
 
-static void warn_if_expired(struct queues *t, slice hdr, int64_t wall)
+static void warn_if_forwarded_msg_expired(struct queues *t, slice hdr, int64_t wall)
 {
     const uint32_t expires = queue_expiry_of(hdr);
     if (expires == 0 || expires > wall / NS_PER_SECOND || t->now < t->term.warn_of_expiry_at)
@@ -126,7 +126,7 @@ enum queues_verdict queues_store_forwarded(struct queues *t, const struct stream
     why->error = JS_OK;
     switch (stream_ingest(t->stream, &e, now)) {
     case STREAM_APPLIED:
-        warn_if_expired(t, m->hdr, e.ts);
+        warn_if_forwarded_msg_expired(t, m->hdr, e.ts);
         return QUEUES_STORED;
     case STREAM_DUPLICATE:
         return QUEUES_KNOWN;

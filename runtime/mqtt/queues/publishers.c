@@ -36,8 +36,8 @@ static bool store(struct queues *t, const struct stream_publish *publish, bool c
     return true;
 }
 
-/* Stores a write with a header that keeps it out of the forwarding queues. It comes from another domain's
- * publisher, and reaches further domains by itself. */
+/* Stores a write from another domain's publisher, with a header that keeps it out of the forwarding queues.
+ * The write itself already travels to the other domains. */
 static bool store_without_forwarding(struct queues *t, const struct stream_publish *publish)
 {
     struct stream_publish marked = *publish;

@@ -393,8 +393,8 @@ static int64_t leader_turn(struct queues *t, struct queue_limits limits)
     }
     term->limits.give_way = limits.give_way;
     queues_send_replies(t, &term->replies, visible, t->now);
-    /* The queues pause while a purge or delete may be undone, or they would skip the restored messages. */
-    if (stream_removal_may_fail(t->stream))
+    /* Wait until a purge or delete is durable, or queues could pass messages that a rollback restores. */
+    if (stream_has_unsynced_removal(t->stream))
         return t->now + REMOVAL_POLL;
     enum store_rc evicting = queues_evict(t);
     t->budget = TURN_BUDGET;

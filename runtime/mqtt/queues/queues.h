@@ -48,7 +48,7 @@ struct queues_sink {
     struct queues_share (*smallest_share)(void *ctx);
     /* Returns whether all servers of the JetStream domain know queues. */
     bool (*is_supported)(void *ctx);
-    /* Returns whether the servers of all replicas support forwarding queues. */
+    /* Returns whether the stream's replicas and all online servers support forwarding queues. */
     bool (*may_forward)(void *ctx);
     /* Returns the name of a running server that has announced no support, valid in this turn; or an empty
      * one. */
@@ -58,9 +58,9 @@ struct queues_sink {
     /* Counts one message that a queue has dropped. */
     void (*dropped)(void *ctx);
     void (*warn)(void *ctx, const char *line);
-    /* Returns whether a stream of the account captures the subject, or any topic if that is empty. */
+    /* Returns whether a stream of the account listens on the subject, or on any MQTT topic if it is empty. */
     bool (*captures)(void *ctx, slice subject);
-    /* Writes the key with which this queue's reader encrypts reply subjects. Returns false without one. */
+    /* Writes the key with which the account `target` encrypts reply subjects. Returns false on failure. */
     bool (*reply_key)(void *ctx, slice target, uint8_t key[QUEUES_REPLY_KEY]);
 };
 
@@ -87,9 +87,9 @@ bool queues_report_filters(const struct queues *);
 int64_t queues_turn(struct queues *, bool leads, struct queue_limits, int64_t now);
 /* Returns false if the stream must refuse messages, to leave the rest of the store to session records. */
 bool queues_admit(const struct queues *);
-/* Returns true if the stream is larger than the store's free space, and will cause publishers to be refused.
- * It then appends the names and sizes of the largest queues. */
-bool queues_describe_largest_if_store_fills(const struct queues *, struct codec_out *);
+/* Returns true if publishers may soon be refused: the stream exceeds the store's free space, and queues may
+ * not drop messages to make room (`give_way`). It then appends the largest queues' names and sizes. */
+bool queues_list_largest_if_space_is_low(const struct queues *, struct codec_out *);
 
 /* ---- forwarding ---- */
 
@@ -97,21 +97,23 @@ bool queues_describe_largest_if_store_fills(const struct queues *, struct codec_
 uint64_t queues_term(const struct queues *);
 /* Returns whether a forwarding queue has been added or deleted since the last call. */
 bool queues_followers_have_changed(struct queues *);
-/* Calls `fn` with the domain or account of each forwarding queue, and a reply subject naming this stream. */
-void queues_report_followers(const struct queues *, void (*fn)(void *ctx, slice target, slice own_reply),
-                             void *ctx);
+/* Calls `fn` for each forwarding queue. `target` identifies the domain or account that reads the queue.
+ * `own_reply` is a dummy reply subject that carries the store ID of this $MQTT_msgs (struct queue_order), for
+ * mqtt_marker_subject. */
+void queues_for_each_forwarding_queue(const struct queues *,
+                                      void (*fn)(void *ctx, slice target, slice own_reply), void *ctx);
 bool queues_have_forwarding_queue(struct queues *, slice name);
-/* Deletes each empty forwarding queue that serves an account. Returns whether non-empty ones are left. */
+/* Deletes the empty forwarding queues to other accounts. Returns whether any such queues are left. */
 bool queues_delete_empty_account_queues(struct queues *, int64_t now);
 
 enum queues_verdict {
     QUEUES_STORED, /* The message is stored, or proposed. */
-    QUEUES_KNOWN,  /* The stream knows the message's ID. */
+    QUEUES_KNOWN,  /* The message is a duplicate by its ID. */
     QUEUES_LATER,  /* Offer the message again after a turn. */
     QUEUES_NO_ROOM,
     QUEUES_NEVER,
 };
-/* Stores a message of another stream. With the last two verdicts, `why` has the reason. */
+/* Stores a message from a forwarding queue. For QUEUES_NO_ROOM and QUEUES_NEVER, `why` has the reason. */
 enum queues_verdict queues_store_forwarded(struct queues *, const struct stream_message *,
                                            struct js_failure *why, int64_t now);
 

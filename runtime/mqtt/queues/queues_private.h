@@ -11,7 +11,8 @@
  *   1. Positions alone decide what a queue holds. Its ring and counts are derived, and never stored.
  *   2. Memory changes when a write is submitted, and the reply waits until the write is durable. If a write
  *      may be lost, all memory is discarded.
- *   3. A queue's entries leave the stream in their order, so the newest one that is left is the valid one. */
+ *   3. A queue's stored entries are removed oldest first, so the newest one in the stream is the valid one.
+ */
 #ifndef MQTT_QUEUES_QUEUES_PRIVATE_H
 #define MQTT_QUEUES_QUEUES_PRIVATE_H
 
@@ -185,10 +186,10 @@ struct queues_term {
     /* The numbers of session queues and of group queues, without deleted ones. */
     size_t count, groups;
     uint64_t id;
-    size_t followers; /* the forwarding queues, which `count` includes */
+    size_t followers; /* the number of forwarding queues; they are included in `count` */
     bool followers_have_changed;
     int64_t warn_of_expiry_at;
-    size_t pins;      /* the filters with the prefix QUEUES_PIN (wire.h) */
+    size_t pins;      /* the number of filters with the prefix QUEUES_PIN (wire.h) */
     uint64_t dropped; /* The messages that the existing queues have dropped. */
     uint64_t loaded;  /* the entries up to this sequence have been read */
     uint64_t indexed; /* the messages up to this sequence have been given to their queues */
@@ -419,22 +420,23 @@ void queues_forget_publishers(struct queues *);
 
 /* ---- forwarding.c ---- */
 
-/* Returns whether a forwarding queue may have this label and name. */
+/* Returns whether `label` names an account or domain as a forwarding queue's does, and `name` is its hash. */
 bool queue_label_is_forwarding(slice label, slice name);
 bool queue_forwards_to_domain(const struct queue *);
-/* If so, the forwarding queue delivers the message without its contents. */
+/* Returns whether the stream that reads this forwarding queue already has the message. If so, the queue
+ * delivers only the message's sequence. */
 bool queue_follower_already_has_message(const struct queue *, slice hdr);
 bool queues_was_forwarded_from_this_domain(const struct queues *, slice hdr);
 
 /* ---- groups.c ---- */
 
-/* Returns whether an unsent message has expired. Trimming removes expired ones only from the front. */
-bool queue_has_expired_unsent(const struct queues *, const struct queue *);
+/* Returns whether any unsent message has expired, also behind the front, where trimming misses it. */
+bool queue_has_expired_unsent_message(const struct queues *, const struct queue *);
 /* These count the messages that wait and have not expired: those of a queue, or those that a consumer has yet
  * to deliver. They change nothing, and return false if they would have to read the disk or too many messages.
  */
 bool queue_count_unexpired(struct queues *, const struct queue *, uint64_t *count);
-bool queues_count_unexpired_for(struct queues *, const struct holder_consumer *, uint64_t *count);
+bool queues_count_unexpired_backlog(struct queues *, const struct holder_consumer *, uint64_t *count);
 
 /* Adds a queue for each group's consumer that has none. */
 void queues_find_groups(struct queues *);

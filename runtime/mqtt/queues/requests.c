@@ -296,14 +296,14 @@ static void on_open(struct queues *t, const struct stream_message *m)
     struct queue_spec spec;
     SCOPED_BUF rules = {0};
     if (m->data.len == 0 || !queue_spec_read(m->data, &spec) ||
-        !queue_spec_take_long_permissions(&spec, &rules)) {
+        !queue_spec_extract_long_permissions(&spec, &rules)) {
         refuse(t, m->reply, rules.failed ? QUEUE_UNAVAILABLE : QUEUE_BAD_REQUEST,
                rules.failed ? "out of memory" : "bad request", 0);
         return;
     }
     const struct queue *q = queue_find(t, spec.name);
     bool creates = q == NULL || q->session != spec.session;
-    if (q != NULL && queue_is_forwarding(q)) /* A client's ID may equal the label of a forwarding queue. */
+    if (q != NULL && queue_is_forwarding(q)) /* A client ID could hash to a forwarding queue's name. */
         refuse(t, m->reply, QUEUE_BAD_REQUEST, "the name is that of a forwarding queue", 0);
     else if (q != NULL && spec.fence < q->fence)
         refuse(t, m->reply, QUEUE_FENCED, "the session was taken over", q->fence);
@@ -358,11 +358,12 @@ void queues_expire_partial_requests(struct queues *t)
     table_sweep(&t->term.uploads, keep_unexpired_multipart_request, t);
 }
 
-/* Only the last part has a reply subject. After a refusal the session sends all parts again. */
+/* Handles one part of an `open` request that was split for a leaf connection. Only the last part has a reply
+ * subject. After a refusal the session sends all parts again. */
 static void on_request_part(struct queues *t, const struct stream_message *m)
 {
     struct queue_part p;
-    if (m->data.len == 0 || !queue_part_read(m->data, &p)) {
+    if (m->data.len == 0 || !queue_request_part_read(m->data, &p)) {
         refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
         return;
     }
@@ -383,10 +384,9 @@ static void on_request_part(struct queues *t, const struct stream_message *m)
     free_multipart_request(t, u);
 }
 
-/* Writes the label and the name of the forwarding queue for a hub without a domain. The name of the bridge
- * begins with the hub's alias (mqtt/delivery/bridge.h). */
-static slice format_queue_label_for_hub_alias(slice bridge, char label[QUEUE_LABEL_MAX],
-                                              char name[QUEUE_NAME])
+/* Writes the label and the name of the forwarding queue for a hub without a domain, and returns the label.
+ * The label identifies the hub by its alias, with which `bridge` begins (mqtt/delivery/bridge.h). */
+static slice name_queue_for_domainless_hub(slice bridge, char label[QUEUE_LABEL_MAX], char name[QUEUE_NAME])
 {
     snprintf(label, QUEUE_LABEL_MAX, "%c%.8s hub without a domain", MQTT_TARGET_DOMAIN,
              (const char *)bridge.ptr);
@@ -394,8 +394,9 @@ static slice format_queue_label_for_hub_alias(slice bridge, char label[QUEUE_LAB
     return slice_str(label);
 }
 
-/* Handles `follow`, which opens a forwarding queue. Both streams must agree to a new queue, because a leader
- * on a Go server or an earlier release would neither serve nor read it. */
+/* Handles `follow`, by which another $MQTT_msgs opens its forwarding queue in this one. A new queue is
+ * created only if all replicas of both streams support it, because a leader on a Go server or an older midge
+ * would neither serve nor read it. */
 static void on_follow_request(struct queues *t, const struct stream_message *m)
 {
     struct queue_spec spec;
@@ -404,9 +405,10 @@ static void on_follow_request(struct queues *t, const struct stream_message *m)
     bool is_valid = m->data.len > 0 && queue_spec_read(m->data, &spec) &&
                     queue_label_is_forwarding(spec.label, spec.name);
     if (is_valid && bridge.len > 0)
-        spec.inbox = mqtt_bridge_wrap(spec.inbox, MQTT_BRIDGE_OUT, (const char *)bridge.ptr, inbox);
+        spec.inbox =
+            mqtt_bridge_put_name_in_subject(spec.inbox, MQTT_BRIDGE_OUT, (const char *)bridge.ptr, inbox);
     if (is_valid && bridge.len > 0 && memcmp(spec.label.ptr + 1, bridge.ptr, MQTT_NAME_HASH) != 0) {
-        spec.label = format_queue_label_for_hub_alias(bridge, label, name);
+        spec.label = name_queue_for_domainless_hub(bridge, label, name);
         spec.name = slice_make(name, sizeof name);
         is_valid = queue_label_is_forwarding(spec.label, spec.name);
     }
@@ -417,7 +419,8 @@ static void on_follow_request(struct queues *t, const struct stream_message *m)
         refuse(t, m->reply, QUEUE_BAD_REQUEST, "bad request", 0);
         return;
     }
-    /* The key's secret precedes the queue's entry in the log, so it is durable before the reply is sent. */
+    /* The follower will get a key that encrypts Response Topics. Store the secret from which that key derives
+     * before the queue, so that the secret is durable when the key is sent. */
     if (spec.label.ptr[0] == MQTT_TARGET_ACCOUNT &&
         !t->sink.reply_key(t->sink.ctx, slice_first(spec.label, MQTT_TARGET),
                            (uint8_t[QUEUES_REPLY_KEY]){0})) {
@@ -429,21 +432,23 @@ static void on_follow_request(struct queues *t, const struct stream_message *m)
     open_queue(t, &spec, m->reply, q == NULL);
 }
 
-/* Returns whether the ack has come over another bridge than `follow` did. Deliveries may then be lost. */
+/* Returns whether the ack has come over a different bridge than the `follow` request that opened the queue.
+ * The deliveries still take the old bridge, so they may be lost. */
 static bool has_changed_bridge(const struct queue_reader *r, slice reply)
 {
     return reply.len > 0 && !slice_eq(mqtt_bridge_name_in_subject(reply, MQTT_BRIDGE_OUT),
                                       mqtt_bridge_name_in_subject(r->link->item.key, MQTT_BRIDGE_OUT));
 }
 
-/* Finds the queue that an ack is for. A hub that is known only by an alias does not know its queue's name. */
-static struct queue *find_acknowledged_queue(struct queues *t, slice name, slice reply)
+/* Finds the queue that an ack is for. The queue for a hub without a domain may be named after an alias that
+ * the hub does not know (mqtt/delivery/bridge.h). The bridge's name in `reply` then identifies it. */
+static struct queue *find_queue_for_ack(struct queues *t, slice name, slice reply)
 {
     char label[QUEUE_LABEL_MAX], alias[QUEUE_NAME];
     const slice bridge = mqtt_bridge_name_in_subject(reply, MQTT_BRIDGE_OUT);
     if (bridge.len == 0)
         return queue_find(t, name);
-    format_queue_label_for_hub_alias(bridge, label, alias);
+    name_queue_for_domainless_hub(bridge, label, alias);
     struct queue *q = queue_find(t, slice_make(alias, sizeof alias));
     return q != NULL ? q : queue_find(t, name);
 }
@@ -451,7 +456,7 @@ static struct queue *find_acknowledged_queue(struct queues *t, slice name, slice
 static void on_ack(struct queues *t, const struct stream_message *m)
 {
     struct queue_ack ack = {.ticket = 0};
-    struct queue *q = queue_ack_read(m->data, &ack) ? find_acknowledged_queue(t, ack.name, m->reply) : NULL;
+    struct queue *q = queue_ack_read(m->data, &ack) ? find_queue_for_ack(t, ack.name, m->reply) : NULL;
     if (q == NULL || q->reader.link == NULL || q->reader.ticket != ack.ticket ||
         has_changed_bridge(&q->reader, m->reply)) {
         if (m->reply.len > 0)
@@ -533,7 +538,7 @@ static void on_count_unexpired_request(struct queues *t, const struct stream_mes
     if (!stream_consumer_from(t->stream, m->data, 0, &c) || !slice_eq(c.name, m->data) ||
         !slice_starts(c.filter, SLICE_LIT(QUEUES_TOPICS))) {
         refuse(t, m->reply, QUEUE_MISSING, "consumer not found", 0);
-    } else if (!queues_count_unexpired_for(t, &c, &count)) {
+    } else if (!queues_count_unexpired_backlog(t, &c, &count)) {
         refuse(t, m->reply, QUEUE_BAD_REQUEST, "the messages cannot be counted now", 0);
     } else {
         put_number(&b, "{\"num_pending\":", count);
@@ -579,16 +584,16 @@ static void on_flush(struct queues *t, const struct stream_message *m)
                 &(struct queue_reply){.to = m->reply, .data = SLICE_LIT("{\"success\":true}")});
 }
 
-static void confirm_if_no_stream_captures_subject(struct queues *t, const struct stream_message *m)
+static void reply_if_no_stream_captures(struct queues *t, const struct stream_message *m)
 {
     if (!codec_subject_is_literal(m->data) || !t->sink.captures(t->sink.ctx, m->data))
         send_reply(t, &(struct queue_reply){.to = m->reply, .data = SLICE_LIT("{\"success\":true}")});
 }
 
-static void on_message_id_request(struct queues *t, const struct stream_message *m)
+static void reply_whether_id_is_stored(struct queues *t, const struct stream_message *m)
 {
     struct byte_buf b = {0};
-    put_number(&b, "{\"seq\":", stream_last_expiring_id_seq(t->stream));
+    put_number(&b, "{\"seq\":", stream_seq_of_ids_dropped_next(t->stream));
     put_number(&b, ",\"newest\":", stream_visible(t->stream));
     if (m->data.len > 0 && stream_has_durable_msg_id(t->stream, m->data))
         buf_slice(&b, SLICE_LIT(",\"duplicate\":true"));
@@ -609,9 +614,9 @@ bool queues_request(struct queues *t, const struct stream_message *m, int64_t no
                  {"unexpired", on_count_unexpired_request},
                  {"whole", on_restore_complete},
                  {"sweep", on_sweep},
-                 {"uncaptured", confirm_if_no_stream_captures_subject},
+                 {"uncaptured", reply_if_no_stream_captures},
                  {"follow", on_follow_request},
-                 {"id", on_message_id_request},
+                 {"id", reply_whether_id_is_stored},
                  {"part", on_request_part}};
     if (t->state != QUEUES_SERVING)
         return false;

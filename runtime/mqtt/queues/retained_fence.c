@@ -5,7 +5,7 @@
 
 #define SWEEP_INTERVAL (10 * QUEUE_NUMBERS_SWEEP)
 
-bool retained_fence_admit_write_unless_late(struct mqtt_writers *f, slice subject, slice reply, int64_t now)
+bool retained_fence_admit_write(struct mqtt_writers *f, slice subject, slice reply, int64_t now)
 {
     struct queue_order o;
     if (now >= f->sweep_at) {

@@ -15,7 +15,7 @@ enum {
     FLAG_RESUMES = 8,
     FLAG_RESTRICTED = 16,
     FLAG_INHERITS = 32,
-    FLAG_RULES = 64 /* The subject is RULES_PREFIX and a chunk of the read permissions, in letters. */
+    FLAG_RULES = 64 /* The filter's subject is RULES_PREFIX and an encoded chunk of the read permissions. */
 };
 
 #define RULES_PREFIX "$MQTT.rules."
@@ -124,7 +124,8 @@ bool queue_spec_read(slice bytes, struct queue_spec *s)
            (s->inbox.len == 0 || queue_inbox_is_valid(s->inbox));
 }
 
-/* Each chunk of the permissions becomes a filter that begins with its offset, so no two are equal. */
+/* Appends read permissions that exceed QUEUE_SHORT_RULES_MAX, in chunks that are encoded as filters. Each
+ * chunk begins with its offset, so no two of these filters are equal. */
 void queue_spec_put_long_permissions(struct byte_buf *b, const struct queue_spec *s)
 {
     enum { PIECE = 512 };
@@ -145,7 +146,7 @@ void queue_spec_put_long_permissions(struct byte_buf *b, const struct queue_spec
     }
 }
 
-bool queue_spec_take_long_permissions(struct queue_spec *s, struct byte_buf *room)
+bool queue_spec_extract_long_permissions(struct queue_spec *s, struct byte_buf *room)
 {
     struct byte_reader r = byte_reader_of(s->filters);
     struct queue_filter_spec f;
@@ -166,7 +167,7 @@ bool queue_spec_take_long_permissions(struct queue_spec *s, struct byte_buf *roo
     return !room->failed && s->rules.len <= QUEUE_RULES_MAX && read_rules_are_valid(s->rules);
 }
 
-void queue_part_write(struct byte_buf *b, const struct queue_part *p)
+void queue_write_request_part(struct byte_buf *b, const struct queue_part *p)
 {
     buf_u64(b, p->request);
     buf_uv(b, p->offset);
@@ -174,7 +175,7 @@ void queue_part_write(struct byte_buf *b, const struct queue_part *p)
     buf_slice(b, p->bytes);
 }
 
-bool queue_part_read(slice bytes, struct queue_part *p)
+bool queue_request_part_read(slice bytes, struct queue_part *p)
 {
     struct byte_reader r = byte_reader_of(bytes);
     p->request = take_u64(&r);
@@ -211,8 +212,8 @@ bool queue_ack_read(slice bytes, struct queue_ack *a)
     return !r.bad;
 }
 
-/* The token uses the letters "a" to "p", each of which encodes four bits, the lowest first. Every write of a
- * publisher has one, so they are converted eight at a time. */
+/* A struct queue_order is encoded in the letters "a" to "p", four bits each, the lowest first. Every write of
+ * a publisher has one, so the letters are converted eight at a time. */
 #define EIGHT_A UINT64_C(0x6161616161616161)
 #define NIBBLES UINT64_C(0x0f0f0f0f0f0f0f0f)
 #define BYTES   UINT64_C(0x00ff00ff00ff00ff)
@@ -294,7 +295,7 @@ bool queue_order_is_relayed(slice reply, uint32_t store)
 
 /* ---- hooks ---- */
 
-bool queues_forbid_subject(const struct permissions *p, slice subject)
+bool queues_is_subject_denied(const struct permissions *p, slice subject)
 {
     if (slice_starts(subject, SLICE_LIT(QUEUES_TOPICS)))
         return permissions_forbids(p, slice_from(subject, sizeof QUEUES_TOPICS - 1));
@@ -306,7 +307,7 @@ bool queues_forbid_subject(const struct permissions *p, slice subject)
     return permissions_forbids_some(p);
 }
 
-slice queues_narrow_purge_filter_to_topics(slice filter)
+slice queues_limit_purge_to_topics(slice filter)
 {
     const slice all = SLICE_LIT(QUEUES_TOPICS ">"), flat = SLICE_LIT(QUEUES_TOPICS "*");
     if (filter.len == 0 || codec_subject_subset(all, filter))

@@ -15,12 +15,12 @@
  *   info    name               num_pending, bytes, dropped; at_most, if expired messages may be counted
  *   unexpired  a consumer      num_pending, without expired messages; an error if they cannot be counted
  *   ping    inbox              link, store; incomplete and seq, the stream's end, if queues may be missing;
- *                              captors, if the account has streams that may capture topics
- *   whole   uv link, inbox     success; reports that every record has its queue again (mqtt/restore.c)
+ *                              captors, if user streams of the account may listen on topics
+ *   whole   uv link, inbox     success; reports that every record has its queue again (session/restore.c)
  *   flush   nothing            success, after the messages that were published before it have been sent
  *   uncaptured  subject        success, but no reply at all if a stream captures the subject and replies
  *   id      [a message ID]     duplicate, if the stream has stored it; newest, the stream's end; and seq,
- *                              up to which the IDs are on their way out (mqtt/upkeep/releases.c)
+ *                              up to which the IDs will soon be forgotten (mqtt/upkeep/releases.c)
  *   part    struct queue_part  as open, after the last part of an `open` that exceeds max_payload
  *
  * Errors have the form of the JetStream API. A delivery goes to the inbox like that of a push consumer, with
@@ -32,7 +32,7 @@
  * A *forwarding queue* serves a *follower*, which is the stream of another domain or account. Its session is
  * QUEUE_FOLLOWER, its label begins with the follower's target (mqtt/delivery/forward.h), and its name is the
  * hash of that label. A forwarded message has the header QUEUES_VIA: a digit that counts its hops, and then
- * the targets that it comes from. If the reply subject of `follow` leads over a bridge
+ * the domains or accounts that it has passed. If the reply subject of `follow` leads over a bridge
  * (mqtt/delivery/bridge.h), the deliveries take that bridge too.
  *
  * The reply subject of a write to the stream may carry a struct queue_order, in its last token but one. */
@@ -46,16 +46,16 @@
 #define QUEUES_INBOX   "$MQTT.sub."    /* A token follows this prefix. */
 #define QUEUES_TOPICS  "$MQTT.msgs."   /* The subject of a topic follows this prefix. */
 #define QUEUES_ENTRIES "$MQTT.queue."  /* A queue's name follows this prefix. */
-/* A *pin* is a filter whose subject is this prefix and a sequence, which no topic has. It keeps that message
- * in the stream, but the queue neither counts nor sends it. Release 0.6.0 stores a pin, and keeps nothing for
- * it. */
+/* A *pin* is a filter whose subject is this prefix and a sequence, so it matches no topic. It keeps the
+ * message with that sequence in the stream, but the queue neither counts nor sends that message. Release
+ * 0.6.0 stores a pin, but does not keep its message. */
 #define QUEUES_PIN    "$MQTT."
 #define QUEUES_GROUPS "$MQTT_share_" /* The prefix of the name of a shared subscription's consumer. */
 #define QUEUES_VIA    "Nmqtt-Via"
 
 enum {
     QUEUE_FOLLOWER = 1,
-    /* The most bytes of a queue's read permissions. They slow each message and each write of the entry. */
+    /* The most bytes of a queue's read permissions. Longer ones would slow every delivery and every save. */
     QUEUE_RULES_MAX = 4 << 20,
     /* Release 0.6.0 reads at most this many bytes of read permissions from a queue_spec. Longer ones are
      * appended as filters, which match nothing in that release. */
@@ -153,15 +153,15 @@ bool queue_order_is_relayed(slice reply, uint32_t store);
 void queue_spec_write(struct byte_buf *, const struct queue_spec *);
 void queue_filter_write(struct byte_buf *, const struct queue_filter_spec *);
 void queue_spec_put_long_permissions(struct byte_buf *, const struct queue_spec *);
-void queue_part_write(struct byte_buf *, const struct queue_part *);
+void queue_write_request_part(struct byte_buf *, const struct queue_part *);
 void queue_ack_write(struct byte_buf *, const struct queue_ack *);
 
 /* These return false if the bytes are malformed. The results point into the bytes. */
 bool queue_spec_read(slice bytes, struct queue_spec *);
 /* Extracts oversized read permissions from the filters of a parsed spec into `room`, which the caller frees.
  * Returns false if they are malformed, or if room->failed is set. */
-bool queue_spec_take_long_permissions(struct queue_spec *, struct byte_buf *room);
-bool queue_part_read(slice bytes, struct queue_part *);
+bool queue_spec_extract_long_permissions(struct queue_spec *, struct byte_buf *room);
+bool queue_request_part_read(slice bytes, struct queue_part *);
 bool queue_ack_read(slice bytes, struct queue_ack *);
 /* Takes the next of `filters`. Returns false at their end. */
 bool queue_filter_next(struct byte_reader *, struct queue_filter_spec *);
@@ -169,9 +169,9 @@ bool queue_filter_next(struct byte_reader *, struct queue_filter_spec *);
 bool queue_name_is_valid(slice name);
 bool queue_inbox_is_valid(slice inbox);
 
-/* These implement mqtt_hooks.queues (mqtt/hooks.h). */
+/* These apply a deny list to a "$MQTT." subject, and keep a purge from removing the queues' own entries. */
 struct permissions;
-bool queues_forbid_subject(const struct permissions *, slice subject);
-slice queues_narrow_purge_filter_to_topics(slice filter);
+bool queues_is_subject_denied(const struct permissions *, slice subject);
+slice queues_limit_purge_to_topics(slice filter);
 
 #endif

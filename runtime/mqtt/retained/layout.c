@@ -1,6 +1,6 @@
 /* Checks $MQTT_rmsgs before the account's first client is admitted. An old Go server stored all retained
- * messages on the one subject "$MQTT.rmsgs". A stream with such messages is refused and stays untouched. Any
- * other gets the right subjects and limit, because an operator may have created it by hand. */
+ * messages on the one subject "$MQTT.rmsgs". A stream with such messages is refused and stays untouched.
+ * Otherwise its subjects and limit are corrected, because an operator may have created it by hand. */
 
 #include "mqtt/retained/retained.h"
 
@@ -62,7 +62,7 @@ static void end(struct layout_check *g, const struct mqtt_js_error *e)
     done(a, e == NULL ? NULL : text);
 }
 
-/* Writes the stream's configuration with the right subjects and limit. Returns false on failure. */
+/* Writes $MQTT_rmsgs's configuration with per-topic subjects and one message each. False means failure. */
 static bool write_config(const struct layout_check *g, struct codec_out *out)
 {
     struct codec_json *p = must_malloc(sizeof *p);

@@ -23,8 +23,8 @@ enum { QOS_MALFORMED = 3 };
 
 enum { REMOVALS_KEPT = 32768, MARKERS_MAX = 65536, MARKERS_AT_ONCE = 4096 };
 
-/* A removal marker or expired value that a hub keeps in the stream, because another domain may still have its
- * predecessor. The message's own headers name that domain, so the hub also knows of it after a restart. */
+/* A removal marker or expired value that a hub keeps in the stream, because another domain may still have the
+ * topic's older value. The message's headers name that domain, so this survives a restart. */
 struct awaited_marker {
     uint64_t seq;
     int64_t time;
@@ -56,7 +56,7 @@ struct mqtt_retained {
     size_t removals;         /* The number of removals in removed[0]. */
     struct byte_buf markers; /* the sequences of removal markers that this server has to delete */
     size_t markers_due;      /* The bytes at the front of `markers` that are due for deletion. */
-    struct byte_buf awaited; /* an array of struct awaited_marker */
+    struct byte_buf awaited; /* the markers kept until another domain has synced (struct awaited_marker) */
     int64_t checked_at, progress_at;
     int64_t first_expiry; /* ms of Unix time; 0: no message expires */
     uint32_t generation;  /* counts the loads */
@@ -221,9 +221,10 @@ static void delete_seq(struct mqtt_account *a, struct net_loop *l, uint64_t seq)
                         mqtt_delete_body(seq, body));
 }
 
-/* Returns whether the message must stay for another domain, and then leaves its deletion to
- * delete_synced_removal_markers. Beyond MARKERS_MAX or without memory, it stays until the next load. */
-static bool keep_marker_for_other_domain(struct mqtt_retained *r, uint64_t seq, slice hdr)
+/* Returns whether the message that removes a retained value must stay in the stream, because another domain
+ * could still bring back an older value. If so, delete_markers_peers_have_pulled deletes it later. Beyond
+ * MARKERS_MAX, or on allocation failure, it stays until the index is next loaded. */
+static bool keep_tombstone_for_other_domain(struct mqtt_retained *r, uint64_t seq, slice hdr)
 {
     slice domain = mqtt_sync_domain_with_older_value(r->account->sync, hdr);
     struct awaited_marker k = {.seq = seq, .time = mqtt_stamp_of(hdr).time};
@@ -282,7 +283,7 @@ void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l)
     }
     pthread_mutex_unlock(&r->lock);
     for (size_t i = 0; i < removed.count; i++) {
-        if (!keep_marker_for_other_domain(r, removed.items[i]->seq, removed.items[i]->hdr))
+        if (!keep_tombstone_for_other_domain(r, removed.items[i]->seq, removed.items[i]->hdr))
             delete_seq(a, l, removed.items[i]->seq);
     }
     mqtt_matches_free(&removed);
@@ -417,9 +418,10 @@ static void plan_deletion(struct mqtt_retained *r, struct net_loop *l, uint64_t 
     }
 }
 
-/* Schedules the deletion of each kept removal marker whose other domain has pulled from this server, or has
- * been disconnected for too long. */
-static void delete_synced_removal_markers(struct mqtt_retained *r, struct net_loop *l)
+/* A hub keeps a removal marker while another domain may still have the topic's older value. This schedules
+ * the marker's deletion once that domain has pulled the retained values, or the marker is older than
+ * MQTT_PEER_FORGET. */
+static void delete_markers_peers_have_pulled(struct mqtt_retained *r, struct net_loop *l)
 {
     struct awaited_marker k;
     SCOPED_BUF waiting = {0};
@@ -445,7 +447,7 @@ static void delete_synced_removal_markers(struct mqtt_retained *r, struct net_lo
 void mqtt_retained_delete_markers(struct mqtt_account *a, struct net_loop *l)
 {
     struct mqtt_retained *r = a->retained;
-    delete_synced_removal_markers(r, l);
+    delete_markers_peers_have_pulled(r, l);
     pthread_mutex_lock(&r->lock);
     struct byte_buf all = r->markers;
     size_t due = r->markers_due / 8 < MARKERS_AT_ONCE ? r->markers_due : (size_t)8 * MARKERS_AT_ONCE;
@@ -551,7 +553,7 @@ static struct mqtt_message *find_crossed(struct mqtt_retained *r, const struct m
         known = removal != NULL ? removal->message : NULL;
     }
     if (known != NULL &&
-        ((known->time >= m->time && mqtt_sync_outranks(known, m)) || mqtt_sync_is_late_will(m, known)))
+        ((known->time >= m->time && mqtt_sync_outranks(known, m)) || mqtt_sync_is_will_superseded(m, known)))
         return mqtt_message_ref(known);
     bool is_overtaken = (n->storing > 0 || m->seq < n->seq) && mqtt_sync_is_foreign(r->account->sync, m->hdr);
     return is_overtaken ? mqtt_message_ref(m) : NULL;
@@ -611,7 +613,7 @@ static enum delivery_verdict on_consumer_delivery(struct delivery_service *s, st
         mqtt_sync_defend(r->account->sync, crossed);
     if (is_news)
         mqtt_sync_announce(r->account->sync, d, subject, m);
-    if (m->data.len == 0 && !keep_marker_for_other_domain(r, ack.stream_seq, m->hdr) &&
+    if (m->data.len == 0 && !keep_tombstone_for_other_domain(r, ack.stream_seq, m->hdr) &&
         (mqtt_retained_is_from_here(r->account->host, m->hdr) ||
          mqtt_sync_is_foreign(r->account->sync, m->hdr)))
         plan_deletion(r, net_connection_loop(d->loop), ack.stream_seq);

@@ -38,8 +38,8 @@ uint64_t mqtt_retained_ticket(struct mqtt_retained *r, int64_t now);
  * replaces a silent consumer, and the caller checks again later. */
 bool mqtt_retained_is_current(struct mqtt_account *a, struct net_loop *l, uint64_t ticket);
 
-/* Applies a publish of this server, and returns the node to pass to mqtt_retained_stored when JetStream has
- * replied (`seq` is 0 after an error). */
+/* Puts a retained message of a local client into the index. Returns the node to pass to mqtt_retained_stored
+ * when JetStream has replied (`seq` is 0 after an error). */
 struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, slice hdr, slice payload);
 void mqtt_retained_stored(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq);
 

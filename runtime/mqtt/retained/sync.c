@@ -69,13 +69,13 @@ slice mqtt_sync_domain_with_older_value(const struct mqtt_sync *y, slice hdr)
     return domain.len > 0 && slice_eq_str(domain, y->domain) ? SLICE_EMPTY : domain;
 }
 
-bool mqtt_sync_was_pulled_for_new_filter(slice hdr)
+bool mqtt_sync_is_value_for_new_filter(slice hdr)
 {
     return slice_starts(hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_FETCHED));
 }
 
-/* A site's own values have the empty domain if they predate the use of its site name. */
-static bool is_own_value_without_site_name(const struct mqtt_sync *y, slice domain, slice hdr)
+/* Returns whether this site published the retained message before it switched to its site name's hash. */
+static bool was_published_before_becoming_site(const struct mqtt_sync *y, slice domain, slice hdr)
 {
     return y->site[0] != '\0' && slice_eq_str(domain, y->plain) &&
            mqtt_retained_is_from_here(y->account->host, hdr);
@@ -91,7 +91,7 @@ bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr)
 {
     slice domain = y != NULL ? mqtt_stamp_of(hdr).domain : SLICE_EMPTY;
     return y != NULL && domain.len > 0 && !slice_eq_str(domain, y->domain) &&
-           !is_own_value_without_site_name(y, domain, hdr);
+           !was_published_before_becoming_site(y, domain, hdr);
 }
 
 bool mqtt_sync_outranks(const struct mqtt_message *a, const struct mqtt_message *b)
@@ -108,7 +108,7 @@ static bool is_from_later_connection(const struct mqtt_message *m, struct mqtt_s
     return slice_eq(writer.domain, client.domain) && writer.time > client.time;
 }
 
-bool mqtt_sync_has_client_left_domain(const struct mqtt_sync *y, slice subject, struct mqtt_stamp client)
+bool mqtt_sync_has_later_foreign_write(const struct mqtt_sync *y, slice subject, struct mqtt_stamp client)
 {
     struct mqtt_message *m = y != NULL ? mqtt_retained_find(y->account->retained, subject) : NULL;
     bool has_moved = m != NULL && mqtt_sync_is_foreign(y, m->hdr) && is_from_later_connection(m, client);
@@ -116,7 +116,7 @@ bool mqtt_sync_has_client_left_domain(const struct mqtt_sync *y, slice subject, 
     return has_moved;
 }
 
-bool mqtt_sync_is_late_will(const struct mqtt_message *will, const struct mqtt_message *value)
+bool mqtt_sync_is_will_superseded(const struct mqtt_message *will, const struct mqtt_message *value)
 {
     const struct mqtt_stamp client = mqtt_stamp_from_header(will->hdr, MQTT_WILL_STAMP);
     return client.domain.len > 0 && is_from_later_connection(value, client) &&
@@ -146,7 +146,7 @@ void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, 
         return;
     y->has_news = y->is_hub;
     bool is_queued = slice_starts(stored->hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_QUEUED));
-    bool is_fetched = mqtt_sync_was_pulled_for_new_filter(stored->hdr);
+    bool is_fetched = mqtt_sync_is_value_for_new_filter(stored->hdr);
     /* A pull can return a value that this domain has published but could not store. Local subscribers get
      * that from the publisher. */
     if (slice_eq_str(mqtt_stamp_of(stored->hdr).domain, y->domain) && !is_queued &&
@@ -556,16 +556,16 @@ static struct sub *watch_writes(struct mqtt_sync *y)
 {
     struct sub *sub = sub_new(SLICE_LIT(MQTT_RETAINED_PREFIX ">"), SLICE_EMPTY, SLICE_EMPTY,
                               (struct sub_target *)&y->service);
-    return mqtt_insert_service(y->account->account, &y->loop->reader, sub, SUB_REMOTE);
+    return mqtt_insert_service_sub(y->account->account, &y->loop->reader, sub, SUB_REMOTE);
 }
 
-/* Returns whether this cluster has a hub with other MQTT streams than its own. */
+/* Returns whether this cluster is connected to a hub that does not share the cluster's MQTT streams. */
 static bool has_hub_with_separate_mqtt_streams(const struct mqtt_sync *y)
 {
     const char *own = y->site[0] != '\0' ? y->site : y->plain;
     struct delivery *d = delivery_on(y->account->host->clients->delivery, y->loop);
     char hub[MQTT_NAME_HASH] = {0};
-    while (mqtt_bridge_next_hub(d, y->account->account, y->plain, hub)) {
+    while (mqtt_bridge_iterate_hubs(d, y->account->account, y->plain, hub)) {
         if (memcmp(mqtt_choose_bridge_to_hub(d, y->account->account, y->plain, hub).site, own,
                    MQTT_NAME_HASH) == 0)
             return true;
@@ -573,10 +573,11 @@ static bool has_hub_with_separate_mqtt_streams(const struct mqtt_sync *y)
     return false;
 }
 
-/* Makes new retained values name the site instead of the domain. A cluster that may extend a hub uses that
- * hub's name until it meets a hub with separate streams. If the latter has no domain either, its pulls have
- * got empty responses so far, so all pulls begin again. */
-static void start_using_site_name_in_values(struct mqtt_sync *y)
+/* Makes new retained values carry the site's hash instead of the domain's. A cluster that may extend one hub
+ * calls this only once it meets a second hub, which has MQTT streams of its own. Without domains, the cluster
+ * and that hub have had equal hashes, and so have taken each other's values for their own. Therefore the
+ * synchronization with every peer starts over. */
+static void use_site_hash_as_own_domain(struct mqtt_sync *y)
 {
     if (y->site[0] == '\0')
         return;
@@ -591,13 +592,14 @@ static void start_using_site_name_in_values(struct mqtt_sync *y)
 }
 
 /* Creates the subscriptions for the peers' messages, and returns whether it is listening. An account that
- * uses another server's streams has nothing to synchronize, unless it has a second hub. */
+ * uses another server's streams synchronizes only if it is also connected to a hub with separate MQTT
+ * streams. */
 static bool listen_to_peers(struct mqtt_sync *y)
 {
     struct mqtt_account *a = y->account;
     char subject[MQTT_NAME];
     if (y->may_extend_hub && !y->has_other_hub && (y->has_other_hub = has_hub_with_separate_mqtt_streams(y)))
-        start_using_site_name_in_values(y);
+        use_site_hash_as_own_domain(y);
     if (!a->store_is_remote)
         a->host->events->needs_relay(a, y->loop);
     else if (!y->has_other_hub)

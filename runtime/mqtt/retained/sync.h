@@ -1,7 +1,7 @@
 /* sync.h: keeps the retained messages of two JetStream domains equal across their leaf connection.
  *
  * While the link is up, a retained write reaches the other domain's stream by interest. Each end *pulls* what
- * it may have missed: when the link returns, when such a write has not reached its index, and every five
+ * it may have missed: when the link returns, when a live write has not reached its index, and every five
  * minutes. Of two values or removals, the one with the later time wins (message.h). An edge server
  * (mqtt/delivery/edge.h) takes only the topics of its clients' filters and of its own values, and pulls those
  * of a new filter before its SUBACK. It takes all topics while a hub does not answer pulls.
@@ -16,10 +16,10 @@
 
 /* How long a SUBSCRIBE waits for the hub's values. mqtt_sync_announce sends those that come later. */
 #define MQTT_HUB_WAIT (2 * NS_PER_SECOND)
-/* How long a hub keeps removal markers for a leaf node that is away. */
+/* How long a hub keeps the removal markers of retained values for a disconnected leaf node. */
 #define MQTT_PEER_FORGET (NS_PER_SECOND * 7 * 86400)
 
-/* [any, under the lock of struct mqtt_host] Sets a->sync if the account needs it. */
+/* [any, under the lock of struct mqtt_host] Creates a->sync if the account needs it. */
 void mqtt_sync_new(struct mqtt_account *a);
 /* [any, once] Starts the work after the account's streams are ready. */
 void mqtt_sync_start(struct mqtt_sync *y);
@@ -41,20 +41,22 @@ bool mqtt_sync_has_fetched(const struct mqtt_sync *y, uint64_t ticket);
 /* Returns whether removal markers must stay in the stream, because a link is down. */
 bool mqtt_sync_needs_markers(const struct mqtt_sync *y);
 
-/* Returns whether a server of the domain with this hash has pulled over a link that is still up. */
+/* Returns whether a server of the domain with this hash has requested this domain's retained values, over a
+ * link that is still up. */
 bool mqtt_sync_domain_has_pulled(const struct mqtt_sync *y, slice domain);
 /* [any] Returns the hash of a domain that may still have an older value than the retained value or removal
  * with these headers, and could offer it to this hub. Returns an empty slice if there is none. */
 slice mqtt_sync_domain_with_older_value(const struct mqtt_sync *y, slice hdr);
 
-/* [any] Appends the header lines with the domain and time of a new retained message. `client` is its
- * MQTT_CLIENT_STAMP or MQTT_WILL_STAMP. */
+/* [any] Appends the header lines with the domain and time of a new retained message. `client` has the hash of
+ * the publisher's client ID and the time of its connect, for the header MQTT_CLIENT_STAMP or MQTT_WILL_STAMP.
+ */
 void mqtt_sync_stamp(struct mqtt_sync *y, slice subject, struct mqtt_stamp client, bool is_will,
                      struct codec_out *hdr);
 /* [any] Returns whether the headers have the stamp of another domain. */
 bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr);
-/* [any] Returns whether the headers are those of a value that was pulled for a new filter. */
-bool mqtt_sync_was_pulled_for_new_filter(slice hdr);
+/* [any] Returns whether the headers mark a retained value that was pulled from the hub for a new filter. */
+bool mqtt_sync_is_value_for_new_filter(slice hdr);
 /* [any] Returns whether the two values or removals are of different domains, and the first is the later one.
  */
 bool mqtt_sync_outranks(const struct mqtt_message *a, const struct mqtt_message *b);
@@ -65,11 +67,12 @@ void mqtt_sync_defend(struct mqtt_sync *y, struct mqtt_message *m);
 /* [any] Like mqtt_sync_defend, for a removal that this server is writing. This is needed because the index
  * never sees a removal that is replaced at once. */
 void mqtt_sync_own_removal(struct mqtt_sync *y, slice subject, slice hdr);
-/* [any] Returns whether the client has since connected to another domain, and written the topic there. */
-bool mqtt_sync_has_client_left_domain(const struct mqtt_sync *y, slice subject, struct mqtt_stamp client);
-/* [any] Returns whether `will` is the will of a client that has written `value` over a later connection, in
- * another domain. The value then wins, whatever their times are. */
-bool mqtt_sync_is_late_will(const struct mqtt_message *will, const struct mqtt_message *value);
+/* [any] Returns whether the client that `client` describes has since reconnected in another domain, and has
+ * written the subject's current retained message there. */
+bool mqtt_sync_has_later_foreign_write(const struct mqtt_sync *y, slice subject, struct mqtt_stamp client);
+/* [any] Returns whether the client that left `will` has since reconnected in another domain, and published
+ * the retained message `value` there. `value` then wins over the will, whatever their timestamps are. */
+bool mqtt_sync_is_will_superseded(const struct mqtt_message *will, const struct mqtt_message *value);
 /* [within the delivery of `stored`] Sends a value that a pull has brought to this server's MQTT subscribers,
  * which have missed it too, and schedules a notification of the peers. Does nothing for other values. */
 void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, const struct message *stored);

@@ -19,7 +19,7 @@
 #include "mqtt/retained/retained.h"
 #include "mqtt/retained/sync.h"
 
-/* In a pull response, a value's headers begin like this if a forwarding queue also delivers the value. */
+/* The start of the headers of a retained value sent to a peer that also gets it from a forwarding queue. */
 #define SYNC_FORWARDED_HEAD "NATS/1.0\r\nNmqtt-Synced-As:forwarded\r\n"
 
 /* One of these may follow MQTT_SYNCED_HEAD in a pulled value. It tells each server how to announce the value.
@@ -41,9 +41,9 @@ struct sync_peer {
     uint64_t link;      /* the number of the connection; 0: there is none, or the peer does not listen */
     int64_t present_at; /* When the peer last had a connection, or 0. */
     bool is_hub;
-    bool is_owed_values; /* The peer's next pull gets all values, including those whose `is_owed` is set. */
-    uint8_t served[MQTT_HASH]; /* The hash of the peer's domain, once it has pulled on this connection. */
-    char cluster[MQTT_HASH];   /* The peer's hash if the peer is a site or has an alias. */
+    bool is_owed_values; /* The peer's next pull gets all values, not only the changes since its last one. */
+    uint8_t served[MQTT_HASH]; /* The peer's domain hash, once it has pulled over this connection. */
+    char cluster[MQTT_HASH];   /* mqtt_site_hash of the peer's cluster name, or else of its server name */
     bool answers;              /* a round has been completed on this connection */
     /* The wants up to the serial `known` have been pulled. Each *round* pulls their changes after `since`. */
     uint64_t known, epoch, since;
@@ -84,9 +84,10 @@ struct mqtt_sync {
     struct mqtt_account *account;
     struct net_loop *loop;
     bool is_edge, is_hub, has_hub, has_one_hub, is_clustered, may_extend_hub;
-    bool has_other_hub; /* This server may extend a hub, and has met one that it does not extend. */
+    bool has_other_hub; /* `may_extend_hub` is set, but a hub has MQTT streams separate from ours. */
     char plain[MQTT_HASH + 1], site[MQTT_HASH + 1]; /* The hashes of the domain, and of the site if any. */
-    /* The hash in this server's retained values: `plain` or `site`. It can only change to `site`. */
+    /* The hash that this server puts into retained values. It may change from `plain` to `site`, never back.
+     */
     const char *_Atomic domain;
     pthread_mutex_t lock; /* Guards `wants` and `serial`. */
     struct table wants;
@@ -143,7 +144,7 @@ void sync_on_value(struct sync_peer *p, const struct mqtt_message *m);
 void sync_on_page(struct sync_peer *p, slice body);
 void sync_on_pull(struct sync_peer *p, slice body);
 void sync_on_more(struct sync_peer *p, slice body);
-/* Returns the hash by which the peer knows this domain. A cluster is a site only for its hubs. */
+/* Returns the hash that names this side to the peer. A cluster gives `site` only to hubs, else `plain`. */
 slice sync_own_domain_hash_for_peer(const struct sync_peer *p);
 
 #endif

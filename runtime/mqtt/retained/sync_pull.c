@@ -195,8 +195,9 @@ static void import(struct sync_peer *p, struct mqtt_message *m, int64_t time, co
         end_import(i, MQTT_TRANSIENT);
 }
 
-/* Returns the timestamp for a value that replaces a late will, so that the value wins in all domains. */
-static int64_t time_after(const struct mqtt_message *will, int64_t time)
+/* Returns `time`, raised above the will's if needed. A client wrote the value with this time after it had
+ * reconnected, so the value must win over the will of the earlier connection in all domains. */
+static int64_t raise_timestamp_above_will(const struct mqtt_message *will, int64_t time)
 {
     return will->time >= time && will->time < INT64_MAX ? will->time + 1 : time;
 }
@@ -211,8 +212,9 @@ static void warn_of_conflict(const struct mqtt_sync *y, slice subject, const cha
 #define CLOCKS_DECIDE "The value that is later by their clocks stays"
 #define MAY_DIFFER    "Their values may differ until the next write"
 
-/* Asks a hub to pull again if the hub has lost a value that it published, as after a restore, and lists an
- * older one. A recent value is ignored, because it may only have overtaken the hub's response. */
+/* Compares the retained value that a hub has `listed` with this server's `own`. If both come from one domain
+ * and the hub's is older, the hub has lost `own`, as after a restore, and is asked to pull again. A recent
+ * `own` is ignored, because it may have been written after the hub's response. */
 static void offer_value_if_hub_lost_it(struct sync_peer *p, const struct mqtt_message *listed,
                                        struct mqtt_message *own)
 {
@@ -244,9 +246,10 @@ void sync_on_value(struct sync_peer *p, const struct mqtt_message *m)
         return;
     if (old != NULL)
         old->seen = p->pull.id;
-    if (old != NULL && mqtt_sync_is_late_will(old, m)) {
-        import(p, mqtt_message_new(m->subject, m->hdr, m->payload, 0), time_after(old, stamp.time), old);
-    } else if (differs(m, old) && (old == NULL || (!mqtt_sync_is_late_will(m, old) &&
+    if (old != NULL && mqtt_sync_is_will_superseded(old, m)) {
+        import(p, mqtt_message_new(m->subject, m->hdr, m->payload, 0),
+               raise_timestamp_above_will(old, stamp.time), old);
+    } else if (differs(m, old) && (old == NULL || (!mqtt_sync_is_will_superseded(m, old) &&
                                                    (stamp.time > old->time || mqtt_sync_outranks(m, old))))) {
         if (old != NULL && mqtt_sync_is_foreign(p->sync, m->hdr) &&
             slice_eq_str(mqtt_stamp_of(old->hdr).domain, p->sync->domain))
@@ -281,9 +284,9 @@ static void end_defence(struct defence *d)
  * their older stamp could lose against a third value. */
 static bool must_replace(const struct mqtt_message *m, const struct mqtt_message *old)
 {
-    if (mqtt_sync_is_late_will(m, old))
+    if (mqtt_sync_is_will_superseded(m, old))
         return false;
-    return mqtt_sync_outranks(m, old) || mqtt_sync_is_late_will(old, m) ||
+    return mqtt_sync_outranks(m, old) || mqtt_sync_is_will_superseded(old, m) ||
            (m->time > old->time && slice_starts(old->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)));
 }
 
@@ -296,11 +299,11 @@ static bool defend(struct mqtt_sync *y, const struct mqtt_message *m)
     bool is_beaten = find_mapped(y, codec_out_slice(&subject), &old) && old != NULL &&
                      slice_eq(old->subject, m->subject) && must_replace(m, old);
     if (is_beaten && old->seq != 0 && !m->partial) {
-        bool is_will = mqtt_sync_is_late_will(old, m);
+        bool is_will = mqtt_sync_is_will_superseded(old, m);
         if (!is_will)
             warn_of_conflict(y, m->subject, CLOCKS_DECIDE);
         import(&y->self, mqtt_message_new(codec_out_slice(&subject), m->hdr, m->payload, 0),
-               is_will ? time_after(old, m->time) : m->time, old);
+               is_will ? raise_timestamp_above_will(old, m->time) : m->time, old);
     }
     mqtt_message_drop(old);
     return is_beaten;
@@ -324,9 +327,9 @@ static void run_defence(struct net_task *task, struct net_loop *)
     recheck_defended_value(CONTAINER_OF(task, struct defence, task), NULL);
 }
 
-/* Queues `m` for `defend`, and takes the reference. Returns false, and leaves the reference with the caller,
- * if too many values wait. */
-static bool post_defence(struct mqtt_sync *y, struct mqtt_message *m)
+/* Queues a task that stores `m` again if a delayed, older value has overwritten it, and takes the reference.
+ * Returns false, and leaves the reference with the caller, if too many values wait. */
+static bool post_rewrite_of_retained_message(struct mqtt_sync *y, struct mqtt_message *m)
 {
     if (y->defended >= DEFENDED_MAX)
         return false;
@@ -339,7 +342,7 @@ static bool post_defence(struct mqtt_sync *y, struct mqtt_message *m)
 
 void mqtt_sync_defend(struct mqtt_sync *y, struct mqtt_message *m)
 {
-    if (post_defence(y, m))
+    if (post_rewrite_of_retained_message(y, m))
         return;
     warn_of_conflict(y, m->subject, MAY_DIFFER);
     mqtt_message_drop(m);
@@ -354,7 +357,7 @@ void mqtt_sync_own_removal(struct mqtt_sync *y, slice subject, slice hdr)
     if (m == NULL)
         return;
     m->time = mqtt_stamp_of(hdr).time;
-    if (!post_defence(y, m))
+    if (!post_rewrite_of_retained_message(y, m))
         mqtt_message_drop(m);
 }
 

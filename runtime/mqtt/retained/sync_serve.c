@@ -130,7 +130,8 @@ static void start_answer(struct sync_peer *p, struct byte_reader r)
     if (asker.len == sizeof p->served)
         memcpy(p->served, asker.ptr, asker.len);
     p->answer.is_whole = since == 0 && !shares;
-    /* Check both hashes: a hub does not know its alias, and a cluster may not use its site name yet. */
+    /* Look for the peer's forwarding queue under the hash that it sent, and under its cluster name's hash.
+     * The latter names a hub without a domain here, and a leaf cluster that does not send it yet. */
     p->answer.is_followed =
         has_marker_subscription_for_domain(y, MQTT_TARGET_KNOWN, asker) ||
         has_marker_subscription_for_domain(y, MQTT_TARGET_KNOWN, slice_make(p->cluster, sizeof p->cluster));

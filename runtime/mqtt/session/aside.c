@@ -1,4 +1,4 @@
-/* The requests for a session's side messages, which session.h defines. */
+/* Writes, loads and deletes *side messages*, which hold data too large for a session's record (session.h). */
 #include "mqtt/session/session.h"
 
 #include <stdlib.h>
@@ -25,9 +25,10 @@ void mqtt_side_message_write(struct mqtt_session *s, const char *name, slice bod
     mqtt_session_request(s, &q, fn, ctx);
 }
 
-/* Sends an API request whose body has the side message's subject under `key`. */
-static void request_by_subject(struct mqtt_session *s, struct mqtt_request q, const char *key,
-                               const char *name, mqtt_session_reply_fn *fn, void *ctx)
+/* Sends an API request about the side message called `name`. The request's body is a JSON object with one
+ * member, `key`, whose value is that message's subject. */
+static void send_side_message_request(struct mqtt_session *s, struct mqtt_request q, const char *key,
+                                      const char *name, mqtt_session_reply_fn *fn, void *ctx)
 {
     SCOPED_OUT subject = MUST_OUT, body = MUST_OUT;
     struct codec_json_writer w = codec_json_writer_on(&body);
@@ -41,11 +42,11 @@ static void request_by_subject(struct mqtt_session *s, struct mqtt_request q, co
 void mqtt_side_message_load(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx)
 {
     const struct mqtt_request q = {.kind = "ML", .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_qos2in")};
-    request_by_subject(s, q, "last_by_subj", name, fn, ctx);
+    send_side_message_request(s, q, "last_by_subj", name, fn, ctx);
 }
 
 void mqtt_side_message_delete(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx)
 {
     const struct mqtt_request q = {.kind = "SG", .subject = SLICE_LIT("$JS.API.STREAM.PURGE.$MQTT_qos2in")};
-    request_by_subject(s, q, "filter", name, fn, ctx);
+    send_side_message_request(s, q, "filter", name, fn, ctx);
 }

@@ -196,7 +196,7 @@ static void continue_conversion(struct mqtt_session *s)
         s->converted(s);
         return;
     }
-    if (mqtt_read_permissions_load(s)) {
+    if (mqtt_load_read_permissions(s)) {
         mqtt_session_then(s, continue_conversion);
         return;
     }

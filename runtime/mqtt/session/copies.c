@@ -1,7 +1,7 @@
-/* Keeps the unacknowledged messages of a consumer that is deleted, or the pinned ones of a queue that
- * consumers replace. Each becomes the side message "sent-<packet id>-<sequence>" before the deletion, so the
- * window bounds them. Its body has the subject and the header block, each after its length as a varint, and
- * the payload.
+/* Saves copies of a session's unacknowledged messages before the consumer or session queue that keeps them in
+ * the stream is deleted. Each copy is the side message (session.h) "sent-<packet id>-<sequence>", so the
+ * in-flight window bounds their number. Its body has the subject and the header block, each preceded by its
+ * length as a varint, and then the payload.
  *
  * If a copy cannot be made, the deletion fails and the connection is closed. The client then gets the message
  * again, and can unsubscribe once it has acknowledged that. */
@@ -14,7 +14,8 @@
 
 enum { ROUND_MAX = 32 }; /* The most messages that are copied at the same time. */
 
-/* A copy in progress. The client may acknowledge the message before the copy is stored. */
+/* An unacknowledged message that is being saved as a side message. The client may acknowledge it meanwhile.
+ */
 struct copying {
     struct mqtt_feed *feed;
     uint64_t seq;
@@ -29,13 +30,14 @@ static const char *name_of(uint16_t id, uint64_t seq, char out[MQTT_NAME])
 
 /* ---- using a copy ---- */
 
-void mqtt_load_unacked_copy(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn)
+void mqtt_load_saved_unacked_message(struct mqtt_session *s, const struct mqtt_entry *e,
+                                     mqtt_session_reply_fn *fn)
 {
     char name[MQTT_NAME];
     mqtt_side_message_load(s, name_of(e->id, e->source.seq, name), fn, NULL);
 }
 
-struct mqtt_message *mqtt_parse_unacked_copy(slice body)
+struct mqtt_message *mqtt_parse_saved_unacked_message(slice body)
 {
     struct byte_reader r = byte_reader_of(body);
     const slice subject = take_bytes(&r, take_uv(&r));
@@ -80,9 +82,9 @@ static void fail(struct mqtt_session *s, const struct mqtt_js_response *answer)
                         mqtt_error_text(&answer->error, why));
 }
 
-/* Counts one copy of the current round as ended. An abandoned session must not delete its consumer: the
- * record still names it, and another server may be using it by now. */
-static void count_one_copy_as_finished(struct mqtt_feed *f)
+/* Counts one message as copied, and after the last one lets the feed go on to delete its consumer. An
+ * abandoned session skips that: its record still names the consumer, which another server may be using. */
+static void on_copy_finished(struct mqtt_feed *f)
 {
     if (--f->copying > 0)
         return;
@@ -91,11 +93,11 @@ static void count_one_copy_as_finished(struct mqtt_feed *f)
     mqtt_feed_request_ended(f, true);
 }
 
-static void end_copying(struct copying *c)
+static void free_finished_copy(struct copying *c)
 {
     struct mqtt_feed *f = c->feed;
     free(c);
-    count_one_copy_as_finished(f);
+    on_copy_finished(f);
 }
 
 static void on_written(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
@@ -110,10 +112,10 @@ static void on_written(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
         mqtt_side_message_delete(s, name_of(c->id, c->seq, name), on_deleted, NULL);
     else if (e != NULL)
         fail(s, answer);
-    end_copying(c);
+    free_finished_copy(c);
 }
 
-static void write_copy(struct mqtt_session *s, struct copying *c, const struct mqtt_js_message *m)
+static void save_unacked_message(struct mqtt_session *s, struct copying *c, const struct mqtt_js_message *m)
 {
     const slice subject = slice_from(m->subject, sizeof QUEUES_TOPICS - 1);
     SCOPED_BUF body = {0};
@@ -133,14 +135,14 @@ static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response
 {
     struct copying *c = ctx;
     if (entry_of(s, c) == NULL || answer->outcome == MQTT_ABSENT || mqtt_stream_is_gone(s->account, answer))
-        end_copying(c);
+        free_finished_copy(c);
     else if (mqtt_response_has(answer, answer->has_message))
-        write_copy(s, c, &answer->message);
+        save_unacked_message(s, c, &answer->message);
     else
         on_written(s, c, answer);
 }
 
-bool mqtt_copy_unacked_messages(struct mqtt_feed *f)
+bool mqtt_save_unacked_as_side_messages(struct mqtt_feed *f)
 {
     struct mqtt_session *s = f->session;
     struct mqtt_entry *e = s->queue.publishes.first;
@@ -148,7 +150,7 @@ bool mqtt_copy_unacked_messages(struct mqtt_feed *f)
         e = e->next;
     if (e == NULL)
         return false;
-    f->copying = 1; /* The count starts at 1 for this function itself, because a request can fail at once. */
+    f->copying = 1; /* The loop holds one count, so a load that fails at once cannot finish the batch. */
     for (; e != NULL && f->copying <= ROUND_MAX && !s->abandoned; e = e->next) {
         if (e->copy_before != f)
             continue;
@@ -156,8 +158,8 @@ bool mqtt_copy_unacked_messages(struct mqtt_feed *f)
         *c = (struct copying){f, e->source.seq, e->id};
         e->copy_before = NULL;
         f->copying++;
-        mqtt_stored_load(s, e->source.seq, on_loaded, c);
+        mqtt_load_stored_message(s, e->source.seq, on_loaded, c);
     }
-    count_one_copy_as_finished(f);
+    on_copy_finished(f);
     return true;
 }

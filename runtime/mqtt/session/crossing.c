@@ -8,7 +8,8 @@
 
 #define CHECK_INTERVAL_NS NS_PER_SECOND
 
-/* CHECKS seconds outlast a leader election, which can delay the write of a retained value. */
+/* BITS and HASHES size the Bloom filter. The retained values are checked once a second, CHECKS times. That
+ * period is longer than a leader election can delay the storing of a retained value. */
 enum { BITS = 8192, HASHES = 3, CHECKS = 12 };
 
 struct mqtt_crossing {

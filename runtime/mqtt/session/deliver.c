@@ -226,16 +226,16 @@ static bool denies(const struct delivery *d, struct client *to, const struct sub
 {
     if (!(sub->flags & CLIENT_SUB_FILTERED) ||
         (client_may_subscribe(to, subject, sub_queue(sub)) &&
-         !client_is_pattern_too_wide_for_inbox(to, sub_subject(sub), subject)))
+         !client_must_hide_foreign_inbox(to, sub_subject(sub), subject)))
         return false;
     client_withhold(to, d, d->account, subject, sub_queue(sub));
     return true;
 }
 
-/* Returns whether this delivery contains a stored message that the client may not read. Such messages arrive
- * as replies to a get that names the client's topic, or from a consumer on another server. */
-static bool is_stored_message_denied_to_client(const struct delivery *d, struct client *to,
-                                               const struct sub *sub, const struct message *m)
+/* Returns whether this delivery contains a JetStream message that the client may not read. It can be the
+ * reply to a get whose reply subject is the client's topic, or come from a consumer on another server. */
+static bool must_withhold_stored_message(const struct delivery *d, struct client *to, const struct sub *sub,
+                                         const struct message *m)
 {
     return to->principal.denies_reading && client_must_withhold_stored_message(to, d, sub_queue(sub), m);
 }
@@ -277,8 +277,9 @@ static bool sub_wants_live_message(const struct sub *sub, const struct origin *f
     return !(sub->flags & MQTT_SUB_STORED) || !mqtt_copy_exists(from, m);
 }
 
-/* A message is sent once for all matching filters without an identifier. Returns whether this subscription is
- * the one that sends it, and adds the options of all matching filters to `p`. The outbox's lock is held. */
+/* The client gets one PUBLISH for all its matching filters that have no subscription identifier. Returns
+ * whether this subscription sends it, and adds the options of all those filters to `p`. The outbox's lock is
+ * held. */
 static bool sends_for_all_filters(struct mqtt_session *s, const struct sub *sub, bool own, bool has_copy,
                                   struct mqtt_out *p)
 {
@@ -294,8 +295,8 @@ static bool sends_for_all_filters(struct mqtt_session *s, const struct sub *sub,
            (!all.stored || !has_copy);
 }
 
-/* Warns once per account (see mqtt/delivery/copy.h). */
-static void warn_of_missing_copy(const struct delivery *d, struct mqtt_account *a, slice subject)
+/* Warns once per account that a message of QoS 1 or 2 has no stored copy (mqtt/delivery/copy.h). */
+static void warn_of_missing_stored_copy(const struct delivery *d, struct mqtt_account *a, slice subject)
 {
     enum { SUBJECT_MAX = 200 };
     if (a->has_warned_of_missing_copy || slice_starts(subject, SLICE_LIT("$MQTT.")) ||
@@ -308,8 +309,9 @@ static void warn_of_missing_copy(const struct delivery *d, struct mqtt_account *
             LOG_SLICE(a->account->name), LOG_SLICE(slice_first(subject, SUBJECT_MAX)));
 }
 
-/* Sends a message to the client with QoS 0, from the publisher's loop. Retained messages go out once per
- * subscription, through the session if its QoS is higher. For others, see sends_for_all_filters. */
+/* Sends a message to the client with QoS 0, from the publisher's loop. A retained message is sent once for
+ * each subscription, and is posted to the session's loop if the subscription's QoS is above 0. For a message
+ * that is not retained, sends_for_all_filters decides which subscription sends it. */
 static enum delivery_verdict send_direct(struct delivery *d, const struct origin *from, struct sub *sub,
                                          struct message *m, bool retained)
 {
@@ -318,7 +320,7 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
     if (!sub_wants_live_message(sub, from, m) || mqtt_has_expired(m->hdr, now_ms(to)))
         return DELIVERY_NO;
     if ((sub->flags & MQTT_SUB_STORED) && !retained && mqtt_published_qos(m->hdr) > 0)
-        warn_of_missing_copy(d, mqtt_of(to)->account, message_shown(m));
+        warn_of_missing_stored_copy(d, mqtt_of(to)->account, message_shown(m));
     struct body *shared = m->data.len >= SHARE_MIN ? message_share(m) : NULL;
     struct mqtt_session *s = sub_queue(sub).len == 0 ? mqtt_of(to)->receiver : NULL;
     struct mqtt_out p = {.subject = message_shown(m),
@@ -329,8 +331,7 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
                          .flags = retained || mqtt_retain_flag(sub->max, m->hdr)};
     outbox_lock(o);
     bool listens = o->state == OUTBOX_OPEN && !sub_closed(sub);
-    bool open =
-        listens && !denies(d, to, sub, p.subject) && !is_stored_message_denied_to_client(d, to, sub, m);
+    bool open = listens && !denies(d, to, sub, p.subject) && !must_withhold_stored_message(d, to, sub, m);
     if (open && o->stalls && from->patient) {
         outbox_unlock(o);
         return DELIVERY_NOT_NOW;
@@ -356,8 +357,8 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
     return sent ? DELIVERY_YES : DELIVERY_NO;
 }
 
-/* Adds the subscription to the message's trace, and returns true, if it takes the message. A message of QoS 1
- * or 2 then reaches the client through its session's queue. */
+/* If the subscription would get the message, live or later through its session's queue, adds it to the
+ * message's trace. Returns whether the message would be delivered. */
 static bool trace_delivery(struct delivery *d, const struct origin *from, const struct sub *sub,
                            const struct message *m)
 {

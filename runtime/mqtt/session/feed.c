@@ -188,7 +188,7 @@ static void start_requests(struct mqtt_session *s)
         s->open_requests++;
         if (!needs_request(f))
             mqtt_feed_request_ended(f, true);
-        else if (f->state != MQTT_FEED_DELETE || !mqtt_copy_unacked_messages(f))
+        else if (f->state != MQTT_FEED_DELETE || !mqtt_save_unacked_as_side_messages(f))
             (f->kind == MQTT_FEED_QUEUE ? mqtt_reader_request : mqtt_consumer_request)(f);
     }
     s->starting_requests = false;
@@ -349,8 +349,8 @@ static void handle_arrival(struct mqtt_feed *f, const struct arrival *a)
         if (f->shared)
             use_credit(f, 1);
         else if (a->delivered == 1)
-            mqtt_queue_advance_backlog(f, e->source.seq,
-                                       f->kind != MQTT_FEED_PUBREL || f->backlog > 0 ? a->pending : 0);
+            mqtt_queue_count_delivery(f, e->source.seq,
+                                      f->kind != MQTT_FEED_PUBREL || f->backlog > 0 ? a->pending : 0);
         if (a->withheld)
             skip_withheld_message(f, e, a->delivered);
         else

@@ -54,7 +54,7 @@ void mqtt_link_ack(struct mqtt_account *a, struct net_loop *l, const struct queu
 /* Unlike a route, a leaf connection enforces max_payload. */
 static size_t max_queue_request_size(const struct mqtt_account *a)
 {
-    enum { LEAST = 64 }; /* the room for a part's numbers */
+    enum { LEAST = 64 }; /* a smaller limit would leave no room for a part's header */
     const int64_t limit = client_settings(a->host->clients)->max_payload;
     return a->store_is_remote && limit >= LEAST ? (size_t)limit : SIZE_MAX;
 }
@@ -66,8 +66,7 @@ static bool should_split_request(const struct mqtt_account *a, size_t size)
            (a->store_is_remote && size > (size_t)2 * QUEUE_SHORT_RULES_MAX);
 }
 
-const char *mqtt_link_split_large_open_request(struct mqtt_account *a, struct net_loop *l,
-                                               struct byte_buf *body)
+const char *mqtt_link_split_open_request(struct mqtt_account *a, struct net_loop *l, struct byte_buf *body)
 {
     enum { PART_MAX = 2048 };
     const size_t half = max_queue_request_size(a) / 2, size = half < PART_MAX ? half : PART_MAX;
@@ -82,7 +81,7 @@ const char *mqtt_link_split_large_open_request(struct mqtt_account *a, struct ne
             mqtt_publish_internal(a, l, mqtt_link_subject(a, "part", subject), SLICE_EMPTY, buf_view(&piece));
         part.bytes = slice_first(slice_from(buf_view(body), (size_t)part.offset), size);
         piece.len = 0;
-        queue_part_write(&piece, &part);
+        queue_write_request_part(&piece, &part);
     }
     buf_free(body);
     *body = piece;

@@ -1,6 +1,6 @@
-/* Finds the filters of a session that match a message, so that those without an identifier share one packet.
- * Publishers do that on their own loops, so the connection's outbox lock guards `session.matcher` and the
- * members of a filter that they read. */
+/* Finds the filters of a session that match a message, so that those without a subscription identifier share
+ * one packet. Publishers call this on their own loops, so the connection's outbox lock guards
+ * `session.matcher` and the filter members that they read. */
 #include "mqtt/session/session.h"
 
 #include "base/list.h"

@@ -1,7 +1,7 @@
 /* Keeps a live message from overtaking the stored and retained ones that its session has yet to send.
  *
  * While `order.ahead` is not 0, publishers post their messages to the session's loop instead of writing them
- * to the outbox. Each then waits for the newest stored message that the session knows of, and for the
+ * to the outbox. A posted message waits for the newest stored message that the session knows of, and for the
  * retained messages of a SUBSCRIBE that has arrived before it. The order is given up before a message would
  * be lost or held for ever: when too many wait, and when the client makes no progress. wait.c has the
  * publisher's part. */
@@ -22,7 +22,7 @@ struct mqtt_live {
     struct mqtt_session *session; /* a reference, until the task has run */
     struct mqtt_live *next;
     uint64_t after;        /* the sequence of the stored message that it follows */
-    bool follows_retained; /* Retained messages or a SUBSCRIBE were waiting when this message arrived. */
+    bool follows_retained; /* It must wait for the retained messages or SUBSCRIBE pending at its arrival. */
     slice fetched_for;
     size_t size;
     struct mqtt_out out;
@@ -112,9 +112,9 @@ void mqtt_order_omit_superseded_retained(const struct mqtt_session *s, const str
     free(omits);
 }
 
-/* The value was fetched from another domain. Returns NULL if no filter has requested it. */
-static struct mqtt_filter *find_filter_that_pulled_retained_value(const struct mqtt_session *s,
-                                                                  const struct mqtt_live *m)
+/* Returns the filter for which this retained value was fetched from another domain, or NULL. */
+static struct mqtt_filter *find_filter_of_fetched_value(const struct mqtt_session *s,
+                                                        const struct mqtt_live *m)
 {
     const slice parent = SLICE_LIT(" fwc");
     if (m->fetched_for.len == 0 || s->closed)
@@ -134,10 +134,10 @@ static void run_live(struct net_task *task, struct net_loop *)
     struct mqtt_session *s = m->session;
     m->after = s->reader != NULL ? s->reading.newest : 0;
     m->follows_retained = s->queue.retained.first != NULL || s->order.subscribes;
-    struct mqtt_filter *f = find_filter_that_pulled_retained_value(s, m);
+    struct mqtt_filter *f = find_filter_of_fetched_value(s, m);
     if (f != NULL && (f->awaits_retained || f->qos > 0)) {
-        if (!f->awaits_retained) /* Otherwise the filter will find the value in the index. */
-            mqtt_queue_value_from_hub(s, f, m->out.subject);
+        if (!f->awaits_retained) /* Otherwise the SUBSCRIBE will look up this retained value itself. */
+            mqtt_queue_add_retained_from_hub(s, f, m->out.subject);
         free(m);
     } else {
         s->order.bytes += m->size;

@@ -73,27 +73,27 @@ void mqtt_queue_set_backlog(struct mqtt_feed *f, uint64_t backlog)
     update_lagging_count(f);
 }
 
-static void hold_retained_until(struct mqtt_queue *q, uint64_t seq)
+static void hold_retained_msgs_until_seq(struct mqtt_queue *q, uint64_t seq)
 {
     q->retained_after = seq > q->retained_after ? seq : q->retained_after;
 }
 
-void mqtt_queue_advance_backlog(struct mqtt_feed *f, uint64_t seq, uint64_t backlog)
+void mqtt_queue_count_delivery(struct mqtt_feed *f, uint64_t seq, uint64_t backlog)
 {
     if (f->owed > 0) {
         set_msgs_due_before_retained(f, f->owed - 1);
-        hold_retained_until(&f->session->queue, seq);
+        hold_retained_msgs_until_seq(&f->session->queue, seq);
     }
     mqtt_queue_set_backlog(f, backlog);
 }
 
-void mqtt_queue_hold_retained_for_backlog(struct mqtt_feed *f)
+void mqtt_queue_retained_after_backlog(struct mqtt_feed *f)
 {
     if (f->filter == NULL || f->shared)
         return;
     set_msgs_due_before_retained(f, f->backlog);
     if (f->waiting > 0)
-        hold_retained_until(&f->session->queue, f->accepted);
+        hold_retained_msgs_until_seq(&f->session->queue, f->accepted);
 }
 
 static struct mqtt_entries *list_of(struct mqtt_queue *q, const struct mqtt_entry *e)
@@ -294,7 +294,7 @@ bool mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e)
     return true;
 }
 
-bool mqtt_queue_admit_copy(struct mqtt_session *s, const struct mqtt_entry *copy)
+bool mqtt_queue_add_extra_publish(struct mqtt_session *s, const struct mqtt_entry *copy)
 {
     struct mqtt_queue *q = &s->queue;
     uint16_t id = mqtt_queue_next_id(q);
@@ -306,7 +306,7 @@ bool mqtt_queue_admit_copy(struct mqtt_session *s, const struct mqtt_entry *copy
     mqtt_entry_set_message(q, e, mqtt_message_ref(copy->message));
     e->state = MQTT_ENTRY_PUBLISH;
     e->change = ++s->changes;
-    e->needs_save = !s->lifecycle.clean; /* Only the session's record keeps its packet id. */
+    e->needs_save = !s->lifecycle.clean; /* The new packet id must be saved in the record. */
     set_id(q, e, id);
     append(&q->publishes, e);
     return true;
@@ -695,9 +695,9 @@ void mqtt_entry_pin(struct mqtt_session *s, struct mqtt_entry *e)
     s->reading.pinned_at = ++s->changes;
 }
 
-/* Detaches an entry from its feed and filter. An exchange that has begun is still completed after an
- * UNSUBSCRIBE, if need be over a later connection. Otherwise the session drops a message of QoS 1 for
- * MQTT 3.1.1: such a client neither keeps state for it nor counts it. */
+/* Detaches an entry from its feed and filter. A sent message is still completed after an UNSUBSCRIBE, if need
+ * be over a later connection. An MQTT 3.1.1 client does not track QoS 1 messages in flight, so its unshared
+ * QoS 1 entry is dropped, unless it was sent from a persistent session's consumer. */
 static void detach_entry(struct mqtt_session *s, struct mqtt_entry *e)
 {
     bool shared = mqtt_entry_is_shared(e);
@@ -753,10 +753,11 @@ void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f)
         for (struct mqtt_entry *e = parked ? s->queue.parked.first : s->queue.publishes.first, *next;
              e != NULL; e = next) {
             next = e->next;
-            const bool is_adrift = e->filter == NULL && e->source.feed != NULL; /* for several filters */
+            const bool is_adrift = e->filter == NULL && e->source.feed != NULL; /* Its filter is gone. */
             if ((e->filter != f && !is_adrift) || (e->source.feed != NULL && e->source.feed != s->reader))
                 continue;
-            /* A retained message needs no stored queue, but only a persistent session resends it. */
+            /* A sent message stays in flight until it is acknowledged, even without its filter. For a
+             * retained message that holds only in a persistent session. */
             const bool is_begun = !parked && (e->retained ? !s->lifecycle.clean : s->reader != NULL) &&
                                   (e->sent_at != 0 || e->restored);
             if (is_begun && e->source.feed != NULL)

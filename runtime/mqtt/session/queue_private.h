@@ -15,7 +15,7 @@
  * false if all ids are in use. */
 bool mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e);
 /* Queues an extra PUBLISH of a stored message, for another filter. Returns false if no packet id is free. */
-bool mqtt_queue_admit_copy(struct mqtt_session *s, const struct mqtt_entry *copy);
+bool mqtt_queue_add_extra_publish(struct mqtt_session *s, const struct mqtt_entry *copy);
 /* Acknowledges a completed or unwanted entry to JetStream, and frees it. A waiting entry must be the first of
  * its list or of the heap. */
 void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e);
@@ -37,12 +37,14 @@ void mqtt_entry_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_se
 struct mqtt_message *mqtt_loaded_message(const struct mqtt_entry *e, const struct mqtt_js_message *m);
 
 /* Requests the message with this sequence of $MQTT_msgs. */
-void mqtt_stored_load(struct mqtt_session *s, uint64_t seq, mqtt_session_reply_fn *fn, void *ctx);
+void mqtt_load_stored_message(struct mqtt_session *s, uint64_t seq, mqtt_session_reply_fn *fn, void *ctx);
 
-/* copies.c: requests the copy of the entry's message, like mqtt_session_request. */
-void mqtt_load_unacked_copy(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn);
-/* Returns the message in a stored copy, which the caller drops. NULL: malformed, or no memory. */
-struct mqtt_message *mqtt_parse_unacked_copy(slice body);
+/* Requests the copy that copies.c has saved of the entry's message. It works like mqtt_session_request. */
+void mqtt_load_saved_unacked_message(struct mqtt_session *s, const struct mqtt_entry *e,
+                                     mqtt_session_reply_fn *fn);
+/* Parses a copy from mqtt_load_saved_unacked_message. The caller drops the result, which is NULL on any
+ * failure. */
+struct mqtt_message *mqtt_parse_saved_unacked_message(slice body);
 void mqtt_discard_unacked_copy(struct mqtt_session *s, struct mqtt_entry *e);
 
 /* pace.c: returns whether the next stored message has to wait for the socket. */
@@ -69,10 +71,10 @@ static inline bool mqtt_entry_is_shared(const struct mqtt_entry *e)
     return e->source.feed != NULL && e->source.feed->shared;
 }
 
-/* Lets the session's queue move past a sent message, and keep only that message by a QUEUES_PIN filter
- * (mqtt/queues/wire.h). The caller must save the record and open the queue again. */
+/* Pins a sent message (mqtt/queues/wire.h), so that the session's queue can move past it while it stays in
+ * the stream. The caller must save the record and open the queue again. */
 void mqtt_entry_pin(struct mqtt_session *s, struct mqtt_entry *e);
-/* Returns whether only a QUEUES_PIN filter keeps the message of an entry in `publishes`. */
+/* For an entry in `publishes`: returns whether it has left its feed, so that only a pin keeps its message. */
 static inline bool mqtt_entry_is_pinned(const struct mqtt_entry *e)
 {
     return e->source.feed == NULL && e->source.seq != 0 && !e->retained && e->ack == NULL;

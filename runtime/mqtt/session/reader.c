@@ -1,9 +1,9 @@
-/* The session's end of its queue in $MQTT_msgs (mqtt/queues/queues.h): one feed for all its filters
- * that are not shared.
+/* Reads a session's queue in $MQTT_msgs (mqtt/queues/queues.h), which is the one feed for all its filters
+ * that are not shared subscriptions.
  *
- * The session opens the queue again after each of these events: a login, a change of filters, a lost delivery
- * and a new leader. The queue then sends again from its positions, and the session skips what its own
- * positions and its packets in flight show to be known. */
+ * The session opens the queue again after a login, a change of filters, a lost delivery and a change of
+ * leader. The queue then resends from its filters' positions. The session skips the messages that it has
+ * already passed, or that it has in flight. */
 #include "mqtt/session/queue_private.h"
 
 #include "account/read_rules.h"
@@ -20,8 +20,9 @@
 #define GAP_DELAY      (NS_PER_SECOND / 10)
 
 enum { READ_AHEAD = 64 }; /* Messages that are fetched beyond the client's window. */
-/* How many later messages an unacknowledged one may keep in the stream. Beyond that, the queue releases them,
- * and keeps only the unacknowledged message by a QUEUES_PIN filter. */
+/* A queue lets go of its messages in order, so one that is unacknowledged keeps all later ones in the stream.
+ * When more than this many messages or bytes follow it, the session pins it with a filter of its own, and the
+ * stream can remove the later ones. */
 enum { PASSED_MAX = 1024, PASSED_BYTES_MAX = 1 << 20 };
 
 static void send_queue_request(struct mqtt_feed *f, const char *verb, const struct byte_buf *body,
@@ -136,8 +137,8 @@ void mqtt_reader_leave(struct mqtt_session *s)
 
 /* ---- pins ---- */
 
-/* The entries of one message for several subscription identifiers are adjacent, and share a pin. */
-static bool is_first_pinned_entry_of_message(const struct mqtt_entry *e)
+/* A message has adjacent entries for its subscription identifiers. They share a pin, so only one counts. */
+static bool is_first_entry_sharing_pin(const struct mqtt_entry *e)
 {
     return mqtt_entry_is_pinned(e) &&
            (e->prev == NULL || !mqtt_entry_is_pinned(e->prev) || e->prev->source.seq != e->source.seq);
@@ -147,7 +148,7 @@ static uint32_t count_pins(const struct mqtt_session *s)
 {
     uint32_t count = 0;
     for (const struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next)
-        count += is_first_pinned_entry_of_message(e);
+        count += is_first_entry_sharing_pin(e);
     return count;
 }
 
@@ -156,7 +157,7 @@ static void write_pins(struct mqtt_session *s, struct byte_buf *body)
     char subject[sizeof QUEUES_PIN + 20];
     s->reading.pins = 0;
     for (const struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next) {
-        if (!is_first_pinned_entry_of_message(e))
+        if (!is_first_entry_sharing_pin(e))
             continue;
         snprintf(subject, sizeof subject, QUEUES_PIN "%llu", (unsigned long long)e->source.seq);
         queue_filter_write(body, &(struct queue_filter_spec){.subject = slice_str(subject)});
@@ -237,12 +238,13 @@ static bool overlaps_restricted_filter(const void *session, slice pattern)
 }
 
 /* Returns a copy of the read permissions. If they are long, only the patterns that `is_wanted` accepts are
- * copied. Returns NULL if even those are too large for a queue. */
-static char *copy_rules(slice rules, bool (*is_wanted)(const void *ctx, slice pattern), const void *ctx)
+ * copied. Returns NULL if even those exceed QUEUE_RULES_MAX, the most that a session's queue stores. */
+static char *copy_read_rules_to_fit_queue(slice rules, bool (*is_wanted)(const void *ctx, slice pattern),
+                                          const void *ctx)
 {
     SCOPED_OUT few = MUST_OUT;
     if (rules.len > QUEUE_SHORT_RULES_MAX) {
-        read_rules_select(rules, is_wanted, ctx, &few);
+        read_rules_copy_if(rules, is_wanted, ctx, &few);
         rules = few.len <= QUEUE_RULES_MAX ? codec_out_slice(&few) : SLICE_EMPTY;
     }
     return rules.len > 0 ? must_copy_as_string(rules.ptr, rules.len) : NULL;
@@ -265,8 +267,9 @@ bool mqtt_reader_note_access(struct mqtt_session *s)
     }
     if (is_connected) {
         free(s->rules);
-        s->rules =
-            all > MQTT_ACCESS_FORBIDDEN ? copy_rules(rules_of(s), overlaps_restricted_filter, s) : NULL;
+        s->rules = all > MQTT_ACCESS_FORBIDDEN
+                       ? copy_read_rules_to_fit_queue(rules_of(s), overlaps_restricted_filter, s)
+                       : NULL;
     }
     return all != 0;
 }
@@ -282,7 +285,7 @@ bool mqtt_reader_lacks_rules(const struct mqtt_session *s, slice subject)
     if (rules.len <= QUEUE_RULES_MAX || !codec_subject_has_wildcard(subject) ||
         read_rules_cover(rules, subject))
         return false;
-    char *needed = copy_rules(rules, pattern_overlaps_subject, &subject);
+    char *needed = copy_read_rules_to_fit_queue(rules, pattern_overlaps_subject, &subject);
     const bool lacks = needed == NULL;
     free(needed);
     return lacks;
@@ -439,7 +442,7 @@ static uint64_t floor_below(const struct mqtt_session *s, const struct mqtt_entr
 /* While the session still has the consumers that its queue replaces, the queue starts where they stood. A
  * queue that was lost resumes before the packets in flight, except for first filters that a SUBSCRIBE is
  * adding. */
-static void write_spec(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body)
+static void write_queue_spec(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body)
 {
     uint64_t floor = floor_below(s, &s->queue.publishes, floor_below(s, &s->queue.parked, UINT64_MAX));
     queue_spec_write(body, &spec);
@@ -464,14 +467,15 @@ static void write_spec(struct mqtt_session *s, struct queue_spec spec, struct by
     queue_spec_put_long_permissions(body, &spec);
 }
 
-const char *mqtt_reader_prepare_open(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body)
+const char *mqtt_reader_build_queue_open_request(struct mqtt_session *s, struct queue_spec spec,
+                                                 struct byte_buf *body)
 {
     spec.name = slice_str(s->hash);
     spec.label = slice_str(s->id);
     spec.session = (uint64_t)s->lifecycle.created;
     spec.rules = mqtt_reader_note_access(s) && s->rules != NULL ? slice_str(s->rules) : SLICE_EMPTY;
-    write_spec(s, spec, body);
-    return mqtt_link_split_large_open_request(s->account, s->loop, body);
+    write_queue_spec(s, spec, body);
+    return mqtt_link_split_open_request(s->account, s->loop, body);
 }
 
 static void open_queue(struct mqtt_session *s)
@@ -483,8 +487,8 @@ static void open_queue(struct mqtt_session *s)
         spec.inbox = slice_str(s->account->link.inbox);
         spec.credit = s->reading.granted = credit_of(s);
     }
-    const char *verb = mqtt_reader_prepare_open(s, spec, &body);
-    mqtt_read_permissions_save(s);
+    const char *verb = mqtt_reader_build_queue_open_request(s, spec, &body);
+    mqtt_save_read_permissions(s);
     s->reading.rules = rules_hash(s);
     s->reading.outdated = false;
     send_queue_request(s->reader, verb, &body, on_opened);
@@ -511,7 +515,8 @@ void mqtt_reader_end_lowered(struct mqtt_session *s)
     if (!any || s->lifecycle.clean || s->abandoned)
         return;
     mqtt_reader_leave(s);
-    const char *verb = mqtt_reader_prepare_open(s, (struct queue_spec){.fence = fence_of(s)}, &body);
+    const char *verb =
+        mqtt_reader_build_queue_open_request(s, (struct queue_spec){.fence = fence_of(s)}, &body);
     send_queue_request(s->reader, verb, &body, on_qos0_filters_removed);
 }
 

@@ -3,22 +3,19 @@
  * "origin", "id", "clean", "subs", "cons" and "pubrel" are the Go server's. It ignores the other members and
  * drops them when it saves the record, so they never describe a connection that it has served since.
  *
- * | member | content |
- * | expiry, created, connected, left, silence | struct mqtt_lifecycle |
- * | user, reader | likewise: the owner of the client ID (mqtt_session_takeover_refusal_reason) |
- * | options | MQTT_OPTIONS_ALL of the filters that have any |
- * | delivery.last_id, delivery.id_offset | as in struct mqtt_queue |
- * | delivery.cursors | that of the PUBREL feed, then two for each filter in the order of "subs" |
- * | delivery.flight | for each packet id in use: id, FLIGHT_ flags, sequence, 1 + index of the filter |
- * | delivery.topics | the subjects of the retained messages among those, in their order |
- * | delivery.retained | for each filter with retained messages left to send: where they go on |
- * | delivery.inherited | for filters with the backlog of removed ones: their subjects, and its own start |
- * | delivery.access, delivery.rules | MQTT_ACCESS_ flags for each filter, and the user's read rules |
- * | delivery.rules_digest, delivery.rules_parts | those of rules that are stored beside the record (rules.c)
- * | | interrupted | for each struct mqtt_interrupted: the packet id and the mark | | queue | the name of the
- * session's queue; "cons" and "pubrel" are then leftovers (convert.c) | | queue_left | the name of a queue
- * that is a leftover | | will | until it is published or withdrawn (will.c); release 0.3.0 ignores it without
- * `due` | */
+ * "expiry", "created", "connected", "left", "silence", "user" and "reader" are as in struct mqtt_lifecycle.
+ * The last two identify the owner of the client ID. "options" has the filters' MQTT_OPTIONS_ALL, if any.
+ * "interrupted" has the packet ID and hash of each struct mqtt_interrupted. "queue" names the session's
+ * queue; "cons" and "pubrel" are then leftovers (convert.c). "queue_left" names a leftover queue. "will"
+ * stays until it is published or withdrawn (will.c); release 0.3.0 ignores it without `due`.
+ *
+ * In "delivery", "last_id" and "id_offset" are as in struct mqtt_queue. "cursors" has the cursor of the
+ * PUBREL feed, then two for each filter in the order of "subs". "flight" has, for each packet ID in use, the
+ * ID, the FLIGHT_ flags, the sequence and 1 + the filter's index. "topics" has the subjects of the retained
+ * messages in "flight", in order. "retained" says where each filter resumes its unsent retained messages.
+ * "inherited" has, for a filter that took over messages of removed filters, their subjects and its own start.
+ * "access" has each filter's MQTT_ACCESS_ flags, and "rules" the user's read permissions. "rules_digest" and
+ * "rules_parts" describe read permissions that are stored outside the record (rules.c). */
 #include "account/read_rules.h"
 #include "base/must.h"
 #include "client/login_record.h"
@@ -36,7 +33,7 @@ enum {
     FLIGHT_FEED = 16,   /* The message comes from the filter's feed. */
     FLIGHT_PARENT = 32, /* The message comes from the feed of the filter's parent topic. */
     FLIGHT_OVERLAPS = 64,
-    FLIGHT_COPY = 128, /* The message has a copy (copies.c). */
+    FLIGHT_COPY = 128, /* A copy of the unacknowledged message is stored (copies.c). */
     FLIGHT_NUMBERS = 4,
     FULL_CONFIGS_MAX = 64, /* with more consumers the record has only their names */
 };
@@ -171,10 +168,12 @@ static void put_resume_point(const struct mqtt_filter *f, slice from, uint64_t s
     codec_json_object_end(w);
 }
 
-/* This sorts after all subjects. It is the resume point of a filter that awaits only values from the hub. */
+/* This sorts after all subjects. The session record has it as the resume point of a filter that has sent all
+ * local retained messages, but still accepts those that are pulled from the hub. */
 #define AFTER_ALL_SUBJECTS SLICE_LIT("\xf4\x8f\xbf\xbf")
 
-/* The record has one resume subject per filter, although retained values that arrive late are unsorted. */
+/* Writes the topics of the retained messages in flight, and the subject at which each filter resumes sending
+ * retained messages. That is its lowest waiting subject, because values that arrive late are unsorted. */
 static void write_retained(struct mqtt_session *s, struct codec_json_writer *w)
 {
     codec_json_key(w, SLICE_LIT("topics"));
@@ -671,8 +670,8 @@ static bool apply(struct record *r, struct mqtt_session *s)
     s->adopted = !r->has_delivery && !s->queued;
     s->uncertain = r->lifecycle.left == 0;
     for (size_t i = 0; i + 1 < r->interrupted.count; i += 2)
-        mqtt_set_interrupted_release(s, (uint16_t)r->interrupted.items[i],
-                                     (uint32_t)r->interrupted.items[i + 1]);
+        mqtt_save_interrupted_pubrel_id(s, (uint16_t)r->interrupted.items[i],
+                                        (uint32_t)r->interrupted.items[i + 1]);
     r->session = s;
     r->filter_count = 0;
     /* Each member of "subs" takes more than four bytes. */
@@ -738,17 +737,17 @@ bool mqtt_set_session_owner_digests(const struct client *c, struct mqtt_lifecycl
     return login_record_digest_user_and_permissions(c, &lifecycle->user, &lifecycle->reader);
 }
 
-static bool may_read_filter(struct record *r, uint8_t *key, size_t len, slice)
+static bool may_new_user_subscribe_to_filter(struct record *r, uint8_t *key, size_t len, slice)
 {
     slice subject = slice_make(key, len), group = mqtt_take_group(&subject);
     return group.len > 0 ? permissions_subscribe(r->newcomer, subject, group)
                          : read_rules_cover(read_rules_of(r->newcomer), subject);
 }
 
-/* Another user may take the session if it may read all that the session gets, because it could read those
- * messages anyway. The session's own user keeps it after losing a permission, and so does a user with the
- * same lists, such as a renewed JWT. */
-const char *mqtt_session_takeover_refusal_reason(const struct client *c, slice json)
+/* Another user may take the session if it may subscribe to all its filters, because it could read those
+ * messages anyway. The session's own user keeps it even after losing a permission. So does a user with the
+ * same subscribe permissions, such as one with a renewed JWT. */
+const char *mqtt_why_takeover_is_refused(const struct client *c, slice json)
 {
     struct record r;
     struct mqtt_lifecycle own;
@@ -759,7 +758,7 @@ const char *mqtt_session_takeover_refusal_reason(const struct client *c, slice j
         why = "its record cannot be checked";
     } else if (r.lifecycle.user != 0 && r.lifecycle.user != own.user && r.lifecycle.reader != own.reader) {
         r.newcomer = c->principal.perms;
-        why = read_members(&r, r.subs, may_read_filter) ? NULL : MQTT_FOREIGN_ID;
+        why = read_members(&r, r.subs, may_new_user_subscribe_to_filter) ? NULL : MQTT_FOREIGN_ID;
     }
     free(r.memory);
     return why;

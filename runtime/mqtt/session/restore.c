@@ -115,7 +115,8 @@ static bool start_queue_check(struct pass *p, struct mqtt_session *s)
     struct check *c = must_malloc(sizeof *c);
     *c = (struct check){.pass = p, .session = s->lifecycle.created};
     memcpy(c->hash, s->hash, sizeof c->hash);
-    const char *verb = mqtt_reader_prepare_open(s, (struct queue_spec){.may_create = true}, &body);
+    const char *verb =
+        mqtt_reader_build_queue_open_request(s, (struct queue_spec){.may_create = true}, &body);
     if (!send_leader_request(p, verb, &body, on_opened, c)) {
         free(c);
         return false;
@@ -176,13 +177,13 @@ static bool rewind_session(struct pass *p, struct mqtt_session *s, uint64_t seq)
     s->seq = seq;
     s->waiter.ctx = p;
     p->checks++;
-    (void)mqtt_read_permissions_load(s);
+    (void)mqtt_load_read_permissions(s);
     mqtt_session_request(s, &q, on_queue_info, NULL);
     mqtt_session_then(s, end_rewind);
     return true;
 }
 
-static void check_queue_with_permissions(struct mqtt_session *s)
+static void on_permissions_loaded(struct mqtt_session *s)
 {
     struct pass *p = s->waiter.ctx;
     p->failed |= s->abandoned || !start_queue_check(p, s);
@@ -191,16 +192,17 @@ static void check_queue_with_permissions(struct mqtt_session *s)
     advance_restore_pass(p);
 }
 
-/* Returns true if it has taken ownership of `s`, whose read permissions have to be loaded first. */
+/* Starts to check, and if need be restore, the session's queue. Returns true if the session's permissions
+ * must be loaded first. The callback then finishes `s`, and the caller must not. */
 static bool begin_session_queue_check(struct pass *p, struct mqtt_session *s)
 {
-    if (!mqtt_read_permissions_load(s)) {
+    if (!mqtt_load_read_permissions(s)) {
         p->failed |= !start_queue_check(p, s);
         return false;
     }
     s->waiter.ctx = p;
     p->checks++;
-    mqtt_session_then(s, check_queue_with_permissions);
+    mqtt_session_then(s, on_permissions_loaded);
     return true;
 }
 

@@ -1,6 +1,6 @@
 /* Stores a user's read permissions if they are too large for a session record that crosses a leaf link. They
- * are needed to recreate a queue while its client is offline. They become the side messages "rules-0",
- * "rules-1" and so on, and the record gets their number and digest. Parts with another digest are ignored. */
+ * are needed to recreate a queue while its client is offline. The parts are side messages (session.h) named
+ * "rules-0", "rules-1" and so on. They are used only if they match the record's count and digest. */
 #include "mqtt/session/session.h"
 
 #include "base/must.h"
@@ -9,14 +9,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { PART_MAX = 16000 }; /* Bytes of a part. The hub's max_payload may be lower than ours. */
+enum { PART_MAX = 16000 }; /* Bytes of permissions per message; a hub's max_payload may be below ours. */
 
-/* The read permissions while their parts are written or read, one after the other. */
+/* The progress of writing or loading a user's read permissions, one side message at a time. */
 struct transfer {
     struct byte_buf text;
     size_t part_size;
     uint64_t part;
-    bool has_deleted; /* The former contents of this part have been deleted. */
+    bool has_deleted; /* An older side message with the current part's name has been deleted. */
 };
 
 static size_t max_payload_of(const struct mqtt_session *s)
@@ -25,7 +25,8 @@ static size_t max_payload_of(const struct mqtt_session *s)
     return limit > 1 ? (size_t)limit : SIZE_MAX;
 }
 
-/* The filters and the will need the rest of max_payload, which only a leaf connection enforces. */
+/* The permissions may take 1/16 of max_payload, which leaves the rest of the record for the filters and the
+ * will. A record must fit max_payload only if it crosses a leaf connection to its stream. */
 bool mqtt_permissions_fit_in_record(const struct mqtt_session *s)
 {
     return !s->account->store_is_remote || strlen(s->rules) <= max_payload_of(s) / 16;
@@ -75,7 +76,8 @@ static void on_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
         write_next_permissions_part(s, ctx);
 }
 
-/* After the part's deletion, a conflict can only come from an earlier attempt of this write. */
+/* A conflict means that a side message has this part's name, so it is deleted and the write is repeated. A
+ * second conflict counts as success, because it can only come from an earlier attempt of that write. */
 static void on_written(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     struct transfer *t = ctx;
@@ -92,7 +94,8 @@ static void on_written(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
     }
 }
 
-/* Writes the next part, unless another connection is taking the session over and will write its own. */
+/* Stores the next part of the session's read permissions, unless another connection is taking the session
+ * over and will store its own. */
 static void write_next_permissions_part(struct mqtt_session *s, struct transfer *t)
 {
     const slice rest = slice_from(buf_view(&t->text), (size_t)t->part * t->part_size);
@@ -111,7 +114,7 @@ static void write_next_permissions_part(struct mqtt_session *s, struct transfer 
     free_permissions_transfer(t);
 }
 
-void mqtt_read_permissions_save(struct mqtt_session *s)
+void mqtt_save_read_permissions(struct mqtt_session *s)
 {
     struct mqtt_rule_parts *parts = &s->rule_parts;
     if (s->rules == NULL || s->client == NULL || s->closed || !s->bound || s->abandoned ||
@@ -154,7 +157,7 @@ static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response
     free_permissions_transfer(t);
 }
 
-bool mqtt_read_permissions_load(struct mqtt_session *s)
+bool mqtt_load_read_permissions(struct mqtt_session *s)
 {
     char name[MQTT_NAME];
     if (s->client != NULL || s->rules != NULL || s->rule_parts.count == 0)

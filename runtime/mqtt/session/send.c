@@ -66,26 +66,27 @@ static bool is_retained_for(struct mqtt_session *s, const struct mqtt_filter *f,
     return false;
 }
 
-static bool is_pulled_value_newer_than(const struct mqtt_message *m, uint64_t seq)
+static bool is_newer_retained_from_hub(const struct mqtt_message *m, uint64_t seq)
 {
-    return m->seq > seq && mqtt_sync_was_pulled_for_new_filter(m->hdr);
+    return m->seq > seq && mqtt_sync_is_value_for_new_filter(m->hdr);
 }
 
-/* Queues a retained message. A value pulled from the hub has no stored copy, so it must never be skipped. */
-static void add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m)
+/* Queues a retained message. If it was pulled from the hub, `retained_seq` rises to its sequence, so that it
+ * is not queued again. Such a message has no stored copy in $MQTT_msgs. */
+static void queue_retained_message(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m)
 {
-    if (is_pulled_value_newer_than(m, f->retained_seq))
+    if (is_newer_retained_from_hub(m, f->retained_seq))
         f->retained_seq = m->seq;
     mqtt_queue_add_retained(s, f, m);
 }
 
-void mqtt_queue_value_from_hub(struct mqtt_session *s, struct mqtt_filter *f, slice subject)
+void mqtt_queue_add_retained_from_hub(struct mqtt_session *s, struct mqtt_filter *f, slice subject)
 {
     struct mqtt_message *m = mqtt_retained_find(s->account->retained, subject);
     const bool is_due =
-        m != NULL && is_pulled_value_newer_than(m, f->retained_seq) && is_retained_for(s, f, m);
+        m != NULL && is_newer_retained_from_hub(m, f->retained_seq) && is_retained_for(s, f, m);
     if (is_due)
-        add_retained(s, f, m);
+        queue_retained_message(s, f, m);
     mqtt_message_drop(m);
     s->changes += is_due;
     mqtt_order_update(s);
@@ -105,10 +106,10 @@ void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const ch
     f->takes_fetched = f->qos > 0 && mqtt_settings_now(s->account->host).is_edge;
     for (size_t i = 0; i < found.count; i++) {
         struct mqtt_message *m = found.items[i];
-        bool done = from != NULL && !is_pulled_value_newer_than(m, seen) &&
+        bool done = from != NULL && !is_newer_retained_from_hub(m, seen) &&
                     (slice_cmp(m->subject, slice_str(from)) < 0 || is_superseded(m, seen));
         if (ok && !done && is_retained_for(s, f, m))
-            add_retained(s, f, m);
+            queue_retained_message(s, f, m);
         mqtt_message_drop(m);
     }
     free(found.items);
@@ -144,15 +145,15 @@ static void find_retained(struct mqtt_session *s, struct mqtt_entry *e)
 struct mqtt_message *mqtt_loaded_message(const struct mqtt_entry *e, const struct mqtt_js_message *m)
 {
     if (e->has_copy && !slice_starts(m->subject, SLICE_LIT(QUEUES_TOPICS)))
-        return mqtt_parse_unacked_copy(m->data);
+        return mqtt_parse_saved_unacked_message(m->data);
     if (e->retained)
         return mqtt_message_of_retained(e->message->subject, m->hdrs, m->data);
     return mqtt_message_new(slice_from(m->subject, sizeof "$MQTT.msgs." - 1), m->hdrs, m->data,
                             mqtt_stored_qos(m->hdrs));
 }
 
-static void load_by_sequence(struct mqtt_session *s, slice api, uint64_t seq, mqtt_session_reply_fn *fn,
-                             void *ctx)
+static void load_msg_by_sequence(struct mqtt_session *s, slice api, uint64_t seq, mqtt_session_reply_fn *fn,
+                                 void *ctx)
 {
     char body[MQTT_NAME];
     snprintf(body, sizeof body, "{\"seq\":%llu}", (unsigned long long)seq);
@@ -160,24 +161,24 @@ static void load_by_sequence(struct mqtt_session *s, slice api, uint64_t seq, mq
     mqtt_session_request(s, &q, fn, ctx);
 }
 
-void mqtt_stored_load(struct mqtt_session *s, uint64_t seq, mqtt_session_reply_fn *fn, void *ctx)
+void mqtt_load_stored_message(struct mqtt_session *s, uint64_t seq, mqtt_session_reply_fn *fn, void *ctx)
 {
-    load_by_sequence(s, SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_msgs"), seq, fn, ctx);
+    load_msg_by_sequence(s, SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_msgs"), seq, fn, ctx);
 }
 
 void mqtt_entry_load(struct mqtt_session *s, const struct mqtt_entry *e, mqtt_session_reply_fn *fn)
 {
     if (e->retained)
-        load_by_sequence(s, SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_rmsgs"), e->message->seq, fn, NULL);
+        load_msg_by_sequence(s, SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_rmsgs"), e->message->seq, fn, NULL);
     else if (e->has_copy)
-        mqtt_load_unacked_copy(s, e, fn);
+        mqtt_load_saved_unacked_message(s, e, fn);
     else
-        mqtt_stored_load(s, e->source.seq, fn, NULL);
+        mqtt_load_stored_message(s, e->source.seq, fn, NULL);
 }
 
-/* Returns whether the entry may have a copy that the record does not list. A crash can come between the
- * deletion of a consumer and the save of the record. */
-static bool may_have_unlisted_copy(const struct mqtt_session *s, const struct mqtt_entry *e)
+/* Returns whether a side message (copies.c) might hold the entry's message although the session's record does
+ * not list one. That happens after a crash between deleting a consumer and saving the record. */
+static bool may_have_unlisted_side_message(const struct mqtt_session *s, const struct mqtt_entry *e)
 {
     return e->restored && !e->has_copy && !e->retained && s->reader == NULL;
 }
@@ -196,7 +197,7 @@ static void on_loaded(struct mqtt_session *s, void *, struct mqtt_js_response *a
             mqtt_entry_set_message(&s->queue, e, m);
         else
             mqtt_fail(s->client, "out of memory");
-    } else if (answer->outcome == MQTT_ABSENT && may_have_unlisted_copy(s, e)) {
+    } else if (answer->outcome == MQTT_ABSENT && may_have_unlisted_side_message(s, e)) {
         e->has_copy = true;
     } else if (answer->outcome == MQTT_ABSENT) {
         e->is_gone = true;
@@ -355,8 +356,8 @@ static void choose_qos(struct mqtt_entry *e)
 }
 
 /* Chooses the filter with the highest QoS to deliver a message from the session's queue in $MQTT_msgs, and
- * lists the other filters that need a packet in `others`. Returns false if every matching filter has already
- * passed that message. */
+ * lists the other filters that need a packet in `others`. Returns false if no matching filter still has to
+ * deliver the message. */
 static bool choose_filter(struct mqtt_session *s, struct mqtt_entry *e, struct byte_buf *others)
 {
     struct mqtt_match found, other;
@@ -374,10 +375,10 @@ static bool choose_filter(struct mqtt_session *s, struct mqtt_entry *e, struct b
     return e->filter != NULL || others->failed;
 }
 
-/* Admits a copy of the entry for each of the other filters. The copies precede the entry, which keeps the
- * message in the session's queue until the client has received them all. Returns false if the entry has to
- * wait, or the connection has failed. */
-static bool queue_for_other_filters(struct mqtt_session *s, const struct mqtt_entry *e, slice others)
+/* Queues a copy of the entry for each further filter that matches it, as listed in `others`. The copies go
+ * first, because the ack of the original removes the message from the stored queue. Returns false if the
+ * entry has to wait, or the connection has failed. */
+static bool enqueue_copies_for_other_filters(struct mqtt_session *s, const struct mqtt_entry *e, slice others)
 {
     struct mqtt_match other;
     if (others.len / sizeof other >= UINT16_MAX - s->queue.by_id.count && s->queue.by_id.count > 0)
@@ -388,8 +389,8 @@ static bool queue_for_other_filters(struct mqtt_session *s, const struct mqtt_en
         assign(&copy, &other);
         choose_qos(&copy);
         if (copy.qos == 0) {
-            (void)put_entry(s, &copy, e->message, false); /* The original entry will report a failure. */
-        } else if (!mqtt_queue_admit_copy(s, &copy)) {
+            (void)put_entry(s, &copy, e->message, false); /* Sending `e` next would report a failure. */
+        } else if (!mqtt_queue_add_extra_publish(s, &copy)) {
             mqtt_fail_for(s->client, MQTT_BUSY, "unable to queue a message for all its subscriptions");
             return false;
         }
@@ -422,10 +423,10 @@ static void stop_delaying_retained_for_feed(struct mqtt_feed *f)
         clear_backlog(f);
 }
 
-/* Returns true if stored messages must be sent before the retained ones: when a filter is subscribed again,
- * its undelivered messages are older than its retained ones. The session waits only briefly for those that
- * have not arrived, as they may have been dropped. A consumer delivers only as the client acknowledges. */
-static bool backlog_goes_first(struct mqtt_session *s)
+/* Returns true if stored messages must be sent before the retained ones, because they are older, as when a
+ * filter is subscribed again. The session waits only MERGE_TIMEOUT for stored messages, which may have been
+ * dropped. It waits longer while the client's window is full, because a consumer then delivers nothing. */
+static bool must_send_stored_first(struct mqtt_session *s)
 {
     struct mqtt_queue *q = &s->queue;
     int64_t since = q->sent_at > s->saved_at ? q->sent_at : s->saved_at;
@@ -445,8 +446,9 @@ static bool backlog_goes_first(struct mqtt_session *s)
     return false;
 }
 
-/* Sends, admits or ends a waiting entry that has its message. Returns false if it has to wait. */
-static bool admit(struct mqtt_session *s, struct mqtt_entry *e, bool has_room, struct byte_buf *others)
+/* Sends or discards a loaded entry, or gives it a packet id. Returns false if the entry has to wait. */
+static bool dispatch_entry(struct mqtt_session *s, struct mqtt_entry *e, bool has_room,
+                           struct byte_buf *others)
 {
     if (!is_wanted(s, e, others)) {
         mqtt_entry_finish(s, e);
@@ -463,7 +465,7 @@ static bool admit(struct mqtt_session *s, struct mqtt_entry *e, bool has_room, s
     }
     choose_qos(e);
     if (!(e->qos > 0 ? has_room : s->queue.publishes.unsent == NULL) ||
-        !queue_for_other_filters(s, e, buf_view(others)))
+        !enqueue_copies_for_other_filters(s, e, buf_view(others)))
         return false;
     if (e->qos > 0)
         return mqtt_entry_admit(s, e);
@@ -479,9 +481,9 @@ static bool admit(struct mqtt_session *s, struct mqtt_entry *e, bool has_room, s
 static bool admit_next(struct mqtt_session *s)
 {
     struct mqtt_queue *q = &s->queue;
-    struct mqtt_entry *e = q->retained.first != NULL && !backlog_goes_first(s) ? q->retained.first
-                           : q->heap.count > 0                                 ? q->heap.items[0]
-                                                                               : NULL;
+    struct mqtt_entry *e = q->retained.first != NULL && !must_send_stored_first(s) ? q->retained.first
+                           : q->heap.count > 0                                     ? q->heap.items[0]
+                                                                                   : NULL;
     bool has_room = mqtt_window_room(s, q->publishes.count) > 0;
     /* While the PUBRELs of a Go server's session arrive, their packet ids are not known. */
     bool merges = e != NULL && (!e->retained || (s->pubrel != NULL && s->pubrel->behind));
@@ -493,7 +495,7 @@ static bool admit_next(struct mqtt_session *s)
     if (needs_load(e))
         return has_room && q->publishes.unsent == NULL && load(s, e);
     SCOPED_BUF others = {0};
-    return admit(s, e, has_room, &others);
+    return dispatch_entry(s, e, has_room, &others);
 }
 
 static bool has_work(const struct mqtt_queue *q)

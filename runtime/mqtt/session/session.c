@@ -248,8 +248,8 @@ struct mqtt_request mqtt_record_get(const struct mqtt_account *a, const char *ha
                                  .body = mqtt_last_msg_body(mqtt_record_subject(a, hash, subject), &body)};
 }
 
-struct mqtt_request mqtt_former_domain_record_request(const char *hash, bool has_domain,
-                                                      char room[MQTT_RECORD_GET])
+struct mqtt_request mqtt_make_former_record_request(const char *hash, bool has_domain,
+                                                    char room[MQTT_RECORD_GET])
 {
     snprintf(room, MQTT_RECORD_GET, "{\"last_by_subj\":\"$MQTT.sess.%s%s\"}", has_domain ? "*." : "", hash);
     return (struct mqtt_request){
@@ -355,7 +355,7 @@ void mqtt_session_save(struct mqtt_session *s, bool required)
         s->saving_hash = hash_bytes(q.body, s->account->host->seed);
     }
     mqtt_session_request(s, &q, on_saved, required ? s : NULL);
-    mqtt_read_permissions_save(s);
+    mqtt_save_read_permissions(s);
 }
 
 /* ---- the end ---- */
@@ -476,14 +476,15 @@ static size_t find_interrupted_release(const struct mqtt_session *s, uint16_t pa
     return at;
 }
 
-uint32_t mqtt_interrupted_release_hash(const struct mqtt_session *s, uint16_t packet_id)
+uint32_t mqtt_get_interrupted_msg_id_hash(const struct mqtt_session *s, uint16_t packet_id)
 {
     struct mqtt_interrupted r = {.mark = 0};
     return find_interrupted_release(s, packet_id, &r) < s->interrupted.len ? r.mark : 0;
 }
 
-/* One connection interrupts at most a window of QoS 2 releases, so entries beyond that are dropped. */
-void mqtt_set_interrupted_release(struct mqtt_session *s, uint16_t packet_id, uint32_t mark)
+/* A disconnect interrupts at most MQTT_ACK_WINDOW releases, so beyond that number the oldest record is
+ * dropped. */
+void mqtt_save_interrupted_pubrel_id(struct mqtt_session *s, uint16_t packet_id, uint32_t mark)
 {
     struct byte_buf *all = &s->interrupted;
     struct mqtt_interrupted r = {.mark = 0};

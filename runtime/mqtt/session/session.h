@@ -73,20 +73,20 @@ struct mqtt_feed {
     bool shared;
     /* For a shared feed: how often it has found that another member is deleting the consumer. */
     uint8_t polls;
-    uint8_t copying; /* the number of messages that copies.c is copying before the feed's deletion */
+    uint8_t copying; /* how many unacked messages are being saved as side messages (copies.c) */
     /* The consumer was lost and is being created again, so `cursor` may refer to an earlier stream. */
     bool was_lost;
     bool requested; /* a request for it is queued or under way */
     bool fresh;     /* A SUBSCRIBE waits for the creation of the feed's consumer. */
     bool suspended; /* the present user may not subscribe to it; its messages stay in the stream */
     bool gap;       /* a delivery is missing */
-    /* `backlog` is not 0, and none of the feed's messages is waiting in the delivery queue. mqtt_queue.behind
-     * counts such feeds. */
+    /* The session waits for this feed: its consumer has a backlog, but none of those messages is in the
+     * delivery queue yet. mqtt_queue.behind counts such feeds. */
     bool behind;
     uint32_t waiting;       /* its entries in the queue that have no packet id yet */
     uint32_t credit;        /* shared: messages that the open pull request may still bring */
     uint64_t backlog;       /* the messages that the consumer has yet to deliver */
-    uint64_t owed;          /* how many of those must be sent before the waiting retained messages */
+    uint64_t owed;          /* how many of `backlog` must precede the session's queued retained messages */
     uint64_t next_delivery; /* the consumer sequence that is expected */
     uint64_t accepted;      /* the last stream sequence that entered the queue */
     uint64_t cursor;        /* The last stream sequence that left the waiting part of the queue. */
@@ -126,9 +126,9 @@ void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_
 /* consumer.c: sends the request that the feed's state needs, and calls mqtt_feed_request_ended with its
  * outcome. */
 void mqtt_consumer_request(struct mqtt_feed *f);
-/* copies.c: starts to copy some of the unacknowledged messages of a feed that is to be deleted, and calls
- * mqtt_feed_request_ended after that. Returns false, and does nothing, if none is left. */
-bool mqtt_copy_unacked_messages(struct mqtt_feed *f);
+/* copies.c: before a feed is deleted, starts to save some of its unacknowledged messages as side messages,
+ * and then calls mqtt_feed_request_ended. Returns false, and does nothing, if none is left. */
+bool mqtt_save_unacked_as_side_messages(struct mqtt_feed *f);
 /* Ends the feed's request, and starts the next one or a retry. This may free the feed. */
 void mqtt_feed_request_ended(struct mqtt_feed *f, bool ok);
 
@@ -144,9 +144,9 @@ struct mqtt_filter {
     uint32_t options;
     uint32_t retained_waiting; /* its entries in the queue's list of retained messages */
     uint32_t index;            /* The filter's position in "subs", valid while the record is written. */
-    /* The last sequence of the retained stream at the last SUBSCRIBE, or that of a later fetched value. */
+    /* Values from the hub are sent to the filter only if their sequence in $MQTT_rmsgs is above this. */
     uint64_t retained_seq;
-    slice retained_least; /* The lowest subject of its waiting entries, while the record is written. */
+    slice retained_least; /* Used while the record is written: the lowest unsent retained subject. */
     bool takes_fetched;   /* The filter gets retained values from the hub while the client is offline. */
     uint64_t crossed_after,
         /* The retained index's last sequence at the SUBSCRIBE (`crossed_after`), and at the first check after
@@ -213,7 +213,8 @@ void mqtt_filter_adjust_feeds(struct mqtt_session *s, struct mqtt_filter *f);
 bool mqtt_listen(struct client *c, slice key, bool stored, uint32_t options);
 /* Removes the subscriptions that mqtt_listen made for the filter, if there are any. */
 void mqtt_unlisten(struct client *c, slice key);
-/* Appends and returns "<parent> fwc", which names the parent of a filter in sids and in the record. */
+/* The filter "a/#" also matches its parent topic "a". Appends and returns "<parent> fwc" (full wildcard),
+ * which identifies that extra subscription in sids and in the session record. */
 slice mqtt_parent_id(slice key, struct codec_out *out);
 /* Suspends or resumes the filter's feeds, as the connection's permissions say. */
 void mqtt_filter_authorize(struct mqtt_session *s, struct mqtt_filter *f);
@@ -255,12 +256,13 @@ void mqtt_match_remove(struct mqtt_session *s, struct mqtt_filter *f);
 /* Copies the state of the filter's NATS subscription into the fields that publishers read. Call it after that
  * subscription has changed. */
 void mqtt_match_follow(struct mqtt_session *s, struct mqtt_filter *f);
-/* Both find the matching filters without a subscription identifier, which share one packet. A filter with an
- * identifier gets a packet of its own, because clients such as Node-RED read only one identifier.
+/* Both functions merge into `found` the matching filters that have no subscription identifier, because those
+ * share one packet. A filter with an identifier gets its own packet, because clients such as Node-RED read
+ * only one identifier.
  *
- * mqtt_match_live runs on any loop that holds the outbox lock. mqtt_match_stored chooses the highest QoS
- * among the filters whose position is before `seq`. Unless `identified` is NULL, it appends a struct
- * mqtt_match for each such filter that has an identifier. */
+ * mqtt_match_live runs on any loop that holds the outbox lock. mqtt_match_stored considers the filters whose
+ * position is before `seq`, and chooses the highest QoS. Unless `identified` is NULL, it appends a struct
+ * mqtt_match for each of these filters that has an identifier. */
 void mqtt_match_live(struct mqtt_session *s, slice subject, bool own, struct mqtt_match *found);
 void mqtt_match_stored(struct mqtt_session *s, uint64_t seq, const struct mqtt_message *m,
                        struct mqtt_match *found, struct byte_buf *identified);
@@ -283,8 +285,8 @@ struct mqtt_reading {
     uint64_t passed; /* the highest position of a filter when the reader last stopped */
     /* The messages and bytes that the session had received when the ack floor last rose. */
     struct queue_credit received_at_floor;
-    uint64_t pinned_at; /* The ack floor waits until this change, a new QUEUES_PIN filter, is saved. */
-    uint32_t pins;      /* the hash of the user's read permissions at the last `open` */
+    uint64_t pinned_at; /* s->changes at the last new pin. The ack floor stays until that change is saved. */
+    uint32_t pins;      /* the number of QUEUES_PIN filters in the last request to open the queue */
     uint64_t rules;     /* the hash of the user's read rules at the last `open` */
     bool outdated;      /* the filters have changed since the request was sent */
 };
@@ -310,13 +312,15 @@ enum { MQTT_ACCESS_FORBIDDEN = 1, MQTT_ACCESS_RESTRICTED = 2, MQTT_ACCESS_ALL = 
 /* Sets s->rules and the filters' `access` from the open connection, if there is one. The record keeps them
  * for a queue that is created without the client. Returns whether any filter has a flag. */
 bool mqtt_reader_note_access(struct mqtt_session *s);
-/* Returns true if the user's read permissions restrict this subject, but are too large for the queue. */
+/* Returns true if the user's read permissions restrict this subject, but are too large to be sent to the
+ * session's queue, which would have to apply them. */
 bool mqtt_reader_lacks_rules(const struct mqtt_session *s, slice subject);
 /* Stops the reader and opens the queue again. */
 void mqtt_reader_reopen(struct mqtt_session *s);
 /* Writes the body of the `open` request: the spec with the session's identity and filters. Returns the
  * request's verb, which differs if the body had to be split into parts. */
-const char *mqtt_reader_prepare_open(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body);
+const char *mqtt_reader_build_queue_open_request(struct mqtt_session *s, struct queue_spec spec,
+                                                 struct byte_buf *body);
 void mqtt_reader_on_delivery(struct mqtt_session *s, const struct mqtt_delivery *d);
 /* Reports progress and new credit to the queue, if either has changed enough. */
 void mqtt_reader_acknowledge(struct mqtt_session *s);
@@ -371,7 +375,7 @@ struct mqtt_order {
     atomic_uint ahead;
     /* The session has messages left to send, which a new live message must not overtake. */
     bool behind;
-    bool subscribes; /* A SUBSCRIBE waits for its SUBACK, and live messages must wait for that too. */
+    bool subscribes; /* A SUBACK is pending, and live messages must wait for it. */
     struct mqtt_live *first, *last;
     size_t bytes;
     int64_t progress_at; /* When the session fell behind, or last sent a stored message. */
@@ -380,8 +384,8 @@ struct mqtt_order {
 /* [any] Posts a copy of a live message to the session. `fetched_for` is empty, or the sid of the subscription
  * for which this retained value has come from the hub. Returns false on allocation failure. */
 bool mqtt_order_post(struct mqtt_session *s, const struct mqtt_out *p, slice fetched_for);
-/* `found` has the retained messages of a new filter. This removes those for whose topic a live message with
- * another value is waiting, because the client must not get an earlier value after a later one. */
+/* Removes from `found`, a new filter's retained messages, each one whose topic has a waiting live message
+ * with a different value. Otherwise the client could get an earlier value after a later one. */
 void mqtt_order_omit_superseded_retained(const struct mqtt_session *s, const struct mqtt_filter *f,
                                          struct mqtt_matches *found);
 /* Sends the live messages that are due, or frees all after the close. Returns when to call it again at the
@@ -413,7 +417,8 @@ struct mqtt_entry {
         uint64_t seq;
     } source;
     struct mqtt_filter *filter; /* NULL if the filter has been removed. */
-    /* The feed whose deletion waits for a copy of the message (copies.c), or NULL. Never dereference it. */
+    /* The feed that must not be deleted until this unacknowledged message has been saved for a redelivery
+     * (copies.c), or NULL. Never dereference it. */
     const struct mqtt_feed *copy_before;
     /* A reference, or NULL if the message must be loaded. Only a retained entry keeps it after it is sent. */
     struct mqtt_message *message;
@@ -433,7 +438,7 @@ struct mqtt_entry {
     /* The client has acknowledged a later packet. `sent_at` is then no earlier than that acknowledgement. */
     bool skipped;
     bool is_gone;  /* the stream does not have its message any more */
-    bool has_copy; /* The entry's message is to be loaded from a copy (copies.c). */
+    bool has_copy; /* The message must be loaded from its side message (copies.c). */
 };
 
 struct mqtt_entries {
@@ -461,7 +466,8 @@ struct mqtt_queue {
     int64_t merge_since; /* when the queue began to wait for the feeds that are behind; 0: it does not */
     /* The value of mqtt_session.changes when an entry that the record still lists was last completed. */
     uint64_t outdated;
-    /* Retained messages wait for the stored ones up to `retained_after`, and `owed` more from consumers. */
+    /* Retained messages wait until the stored messages up to the sequence `retained_after` have been sent,
+     * and until the feeds have delivered `owed` more messages of their backlogs. */
     uint64_t retained_after, owed;
     /* These belong to pace.c. */
     int64_t acked_at, sent_at; /* when the client last acknowledged a packet, and was last sent a message */
@@ -478,8 +484,8 @@ void mqtt_queue_accept(struct mqtt_session *s, struct mqtt_entry *e, uint64_t de
 void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const char *from);
 /* Queues one retained message, and takes a reference of its own. */
 void mqtt_queue_add_retained(struct mqtt_session *s, struct mqtt_filter *f, struct mqtt_message *m);
-/* Queues the retained value that came from the hub after the filter's SUBACK, unless it was replaced. */
-void mqtt_queue_value_from_hub(struct mqtt_session *s, struct mqtt_filter *f, slice subject);
+/* Queues the subject's retained message, but only if it came from the hub after the filter's SUBACK. */
+void mqtt_queue_add_retained_from_hub(struct mqtt_session *s, struct mqtt_filter *f, slice subject);
 /* Drops the filter's retained messages that are still waiting. */
 void mqtt_queue_drop_retained(struct mqtt_session *s, struct mqtt_filter *f);
 /* Adds a copy of an entry from the record; `subject` is that of a retained one. Returns false if its packet
@@ -494,10 +500,11 @@ void mqtt_queue_pubrec(struct mqtt_session *s, uint16_t id, uint8_t reason);
 void mqtt_queue_pubcomp(struct mqtt_session *s, uint16_t id);
 /* Sets how many messages the feed's consumer has yet to deliver. */
 void mqtt_queue_set_backlog(struct mqtt_feed *f, uint64_t backlog);
-/* Like mqtt_queue_set_backlog, after the first delivery of the message with this sequence. */
-void mqtt_queue_advance_backlog(struct mqtt_feed *f, uint64_t seq, uint64_t backlog);
-/* Makes retained messages wait for what a filter's own consumer has yet to deliver. Ignores other feeds. */
-void mqtt_queue_hold_retained_for_backlog(struct mqtt_feed *f);
+/* Call it when the feed first delivers message `seq`. It lowers the number of deliveries for which retained
+ * messages are waiting, and then calls mqtt_queue_set_backlog. */
+void mqtt_queue_count_delivery(struct mqtt_feed *f, uint64_t seq, uint64_t backlog);
+/* Delays retained messages until the feed has delivered its present backlog. Ignores shared feeds. */
+void mqtt_queue_retained_after_backlog(struct mqtt_feed *f);
 /* Call this after f->suspended has changed. It parks or resumes the feed's unacknowledged entries. */
 void mqtt_queue_suspend(struct mqtt_feed *f);
 /* Like mqtt_queue_suspend, after a filter's `paused` has changed. */
@@ -572,7 +579,7 @@ struct mqtt_lifecycle {
     int64_t will_due;
     /* The record has a will. In an open session, it means that the record may have one. */
     bool has_will;
-    /* Digests of the last user and of its subscribe permissions. `user` is 0 if that user is unknown. */
+    /* `user` is a digest of the session's last user (0 if unknown), `reader` of its subscribe permissions. */
     uint64_t user, reader;
     enum mqtt_form form; /* The form that the record had when it was read. */
 };
@@ -609,7 +616,7 @@ struct mqtt_session {
     bool uncertain;   /* the last connection ended without a save */
     bool has_staged;  /* $MQTT_qos2in may hold messages of this session. */
     bool handed_over; /* the other server may have saved the record since it was loaded */
-    bool may_evict;   /* The record allows this user to take the session from an open connection. */
+    bool may_evict;   /* This user has passed the takeover check, and may evict an open connection. */
     bool took_over;   /* The login may have closed another connection. */
     bool has_will;    /* the connection began with a will */
     bool arms_will;   /* the record is to hold the will of the open connection */
@@ -637,11 +644,11 @@ struct mqtt_session {
     struct mqtt_feed *reader, *pubrel, *shared, *strays;
     char *rules; /* The read rules of the last user if a filter is restricted, or NULL. */
     struct mqtt_rule_parts {
-        uint64_t digest, count; /* of the permissions stored beside the record (rules.c); 0: none */
+        uint64_t digest, count; /* the stored read permissions' digest and number of parts (rules.c), or 0 */
         uint64_t attempted;     /* the digest of the permissions that this connection last began to store */
         bool is_busy;
     } rule_parts;
-    struct byte_buf interrupted; /* an array of struct mqtt_interrupted, the oldest first */
+    struct byte_buf interrupted; /* The failed QoS 2 releases, as struct mqtt_interrupted, oldest first. */
     struct mqtt_reading reading;
     struct mqtt_matcher matcher;
     struct mqtt_order order;
@@ -660,8 +667,8 @@ struct mqtt_session {
     char id[];                /* the client id */
 };
 
-/* Returns a session that is neither claimed nor loaded. Its reference is dropped by mqtt_session_finish. `c`
- * may be NULL. */
+/* Returns a new session that has neither claimed its client ID nor loaded its record. mqtt_session_finish
+ * drops the returned reference. `c` may be NULL. */
 struct mqtt_session *mqtt_session_new(struct mqtt_account *a, struct net_loop *l, struct client *c, slice id);
 /* [any] Adds a reference and returns `s`. */
 struct mqtt_session *mqtt_session_ref(struct mqtt_session *s);
@@ -687,9 +694,9 @@ bool mqtt_request_next_record(struct mqtt_account *a, struct net_loop *l, uint64
 /* Returns the request for the record with this hash. Its body is in `room`. */
 struct mqtt_request mqtt_record_get(const struct mqtt_account *a, const char *hash,
                                     char room[MQTT_RECORD_GET]);
-/* Writes the request for a record from before a change of the domain: under any domain, or under none. */
-struct mqtt_request mqtt_former_domain_record_request(const char *hash, bool has_domain,
-                                                      char room[MQTT_RECORD_GET]);
+/* Builds the get of a session record from before a domain change. `has_domain` searches all domains. */
+struct mqtt_request mqtt_make_former_record_request(const char *hash, bool has_domain,
+                                                    char room[MQTT_RECORD_GET]);
 /* Checks the response to mqtt_record_get for a bound session. Returns MQTT_DONE if no other server has
  * written or deleted the record, MQTT_CONFLICT if one has, and MQTT_TRANSIENT if the response does not show
  * either. */
@@ -729,36 +736,37 @@ slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char o
 /* Appends the subject of the session's staged QoS 2 messages, up to the packet id. */
 void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out);
 
-/* Appends the header line that keeps a staged message out of the streams of other domains, which its subject
- * reaches too. Those streams would never delete it. */
+/* Appends the header line that names a staged QoS 2 message's domain. Its subject also reaches the streams of
+ * other domains, which would otherwise store it and never delete it. */
 void mqtt_put_qos2_domain_header(const struct mqtt_account *a, struct codec_out *out);
 
-/* aside.c: a *side message* holds data that is too large for the record. It lies among the session's staged
- * messages, under a name that is no packet id, and so is purged with them when the session ends. These are
- * like mqtt_session_request. A write is a conflict if the name is taken. */
+/* aside.c: a *side message* holds data that is too large for the session record. It is stored in $MQTT_qos2in
+ * like a staged message, with a name in place of the packet id, and so is purged when the session ends. These
+ * functions work like mqtt_session_request. A write gets MQTT_CONFLICT if the name is taken. */
 void mqtt_side_message_write(struct mqtt_session *s, const char *name, slice body, mqtt_session_reply_fn *fn,
                              void *ctx);
 void mqtt_side_message_load(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx);
 void mqtt_side_message_delete(struct mqtt_session *s, const char *name, mqtt_session_reply_fn *fn, void *ctx);
 
-/* rules.c: returns whether the record has room for the user's read permissions, s->rules. */
+/* rules.c: returns whether the session's record in $MQTT_sess has room for the read permissions, s->rules. */
 bool mqtt_permissions_fit_in_record(const struct mqtt_session *s);
 /* Starts to store a connected session's read permissions as side messages, if they exceed the record. */
-void mqtt_read_permissions_save(struct mqtt_session *s);
-/* Starts to load the stored read permissions into a session without a client. Returns whether the session's
- * next step waits for that. That step must check `abandoned`. */
-bool mqtt_read_permissions_load(struct mqtt_session *s);
+void mqtt_save_read_permissions(struct mqtt_session *s);
+/* Starts to load the stored read permissions into a session without a client. Returns true if a load has
+ * begun. The callback that the caller then passes to mqtt_session_then must check `abandoned`. */
+bool mqtt_load_read_permissions(struct mqtt_session *s);
 
-/* A release of a QoS 2 message that has failed after the sessions and subscribers got the message. The record
- * keeps it, because $MQTT_msgs may forget the message's ID before the client repeats its PUBREL. */
+/* A PUBREL whose handling failed after the sessions and subscribers got its QoS 2 message. The session's
+ * record keeps it, because $MQTT_msgs may forget the message's ID before the client repeats the PUBREL. */
 struct mqtt_interrupted {
     uint32_t packet_id;
     uint32_t mark; /* a hash of the message's ID, and never 0 */
 };
-/* Returns the hash of the message ID of the interrupted release with this packet id, or 0. */
-uint32_t mqtt_interrupted_release_hash(const struct mqtt_session *s, uint16_t packet_id);
-/* Records the hash `mark`, or removes it if 0. If allocation fails, only the message ID reveals a repeat. */
-void mqtt_set_interrupted_release(struct mqtt_session *s, uint16_t packet_id, uint32_t mark);
+/* Returns the `mark` of the session's struct mqtt_interrupted with this packet id, or 0 if it has none. */
+uint32_t mqtt_get_interrupted_msg_id_hash(const struct mqtt_session *s, uint16_t packet_id);
+/* Records `mark`, the hash of a message ID, for this packet id, or removes the entry if `mark` is 0. If
+ * allocation fails, a repeated PUBREL is detected only while $MQTT_msgs still knows the message ID. */
+void mqtt_save_interrupted_pubrel_id(struct mqtt_session *s, uint16_t packet_id, uint32_t mark);
 
 /* convert.c: gives a loaded session the feeds that its filters lack, before its record is saved. */
 void mqtt_session_prepare(struct mqtt_session *s);
@@ -817,7 +825,8 @@ const char *mqtt_record_read(struct mqtt_session *s, slice json);
  * NULL. After NULL the response has an error, which this function may have set, unless the record is
  * malformed. */
 char *mqtt_record_lifecycle(struct mqtt_js_response *answer, struct mqtt_lifecycle *lifecycle);
-/* Sets `user` and `reader` for this client. Returns false on allocation failure. */
+/* Sets the lifecycle's digests of the client's user and subscribe permissions. Returns false on allocation
+ * failure. */
 bool mqtt_set_session_owner_digests(const struct client *c, struct mqtt_lifecycle *lifecycle);
 #define MQTT_FOREIGN_ID                                                                                    \
     "the client ID belongs to another user, whose filters this user may not subscribe to (choose another " \
@@ -825,7 +834,7 @@ bool mqtt_set_session_owner_digests(const struct client *c, struct mqtt_lifecycl
     "or run `midge mqtt rm`)"
 /* Returns MQTT_FOREIGN_ID if the client may not take this record's session, and otherwise NULL. Any other
  * text means that the record could not be checked. */
-const char *mqtt_session_takeover_refusal_reason(const struct client *c, slice json);
+const char *mqtt_why_takeover_is_refused(const struct client *c, slice json);
 /* Returns the best estimate of when a session lost its connection, given that its server no longer has it
  * open. */
 int64_t mqtt_disconnect_time(const struct mqtt_lifecycle *lifecycle, const struct mqtt_host *h, int64_t now);
@@ -837,17 +846,18 @@ int64_t mqtt_disconnect_time(const struct mqtt_lifecycle *lifecycle, const struc
                            .retry_timeout = MQTT_SHORT_RETRY_TIMEOUT, \
                            .subject = SLICE_LIT("$JS.API.STREAM.INFO." QUEUES_STREAM)})
 
-/* [loop of `r`] Subscribes to the deliveries, unless that is done. Returns false if a subject is invalid. */
+/* [loop of `r`] Subscribes to the inbox on which the session queues deliver to this server, unless that is
+ * done. Returns false if a subject is invalid. */
 bool mqtt_link_open(struct mqtt_account *a, struct epoch_reader *r);
 /* Records the address of the queues from the stream info that MQTT_LINK_LOOKUP has requested. Returns false
  * if the request has failed. */
 bool mqtt_link_learn(struct mqtt_account *a, const struct mqtt_js_response *info);
 /* Writes the subject of a request and returns it. It is empty if no address is known. */
 slice mqtt_link_subject(const struct mqtt_account *a, const char *verb, char out[MQTT_NAME]);
-/* [loop] Returns the verb with which to send this body of an `open` request. If it is too large for a leaf
- * connection, this sends all its parts but the last, which replaces the body. */
-const char *mqtt_link_split_large_open_request(struct mqtt_account *a, struct net_loop *l,
-                                               struct byte_buf *body);
+/* [loop] Prepares an `open` request, and returns the verb to send `body` with. That is "part" if the request
+ * is too large for a leaf connection: the function then sends all parts but the last, and leaves that in
+ * `body`. */
+const char *mqtt_link_split_open_request(struct mqtt_account *a, struct net_loop *l, struct byte_buf *body);
 /* [loop] Sends an ack, which may be lost. */
 void mqtt_link_ack(struct mqtt_account *a, struct net_loop *l, const struct queue_ack *ack);
 /* Notes the link id under which a session has opened its queue. */
@@ -865,8 +875,8 @@ bool mqtt_restore_queues(struct mqtt_account *a, struct net_loop *l, const struc
 
 /* ---- session takeover between servers: takeover.c ---- */
 
-/* [loop of `r`] Subscribes to the PubAcks of the session records that other servers save. Returns false if a
- * subject is invalid. */
+/* [loop of `r`] Subscribes to the PubAcks of the session records that other servers save, which reveal that
+ * they have taken over a session. Returns false if a subject is invalid. */
 bool mqtt_takeover_open(struct mqtt_account *a, struct epoch_reader *r);
 /* [loop] Serves a handover request or liveness probe of another server. Returns false if `m` is neither. */
 bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const struct message *m);
@@ -898,13 +908,13 @@ void mqtt_batch_start(struct client *c, slice unread);
 
 /* Returns a deep copy of the will with this user, or NULL on allocation failure. */
 struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user);
-/* Returns the arguments for checking the will's login on this server. They point into the will. */
-struct login_record_check mqtt_will_make_login_check(const struct mqtt_account *a, const struct mqtt_will *w);
-/* Asks the server that stored the session's will whether the will's user may still publish it. The session's
- * next step waits for the will's `site_verdict`. */
-void mqtt_will_request_remote_login_check(struct mqtt_session *s);
+/* Returns the arguments for checking here that the will's user may publish it. They point into the will. */
+struct login_record_check mqtt_make_will_login_check(const struct mqtt_account *a, const struct mqtt_will *w);
+/* Asks the server that stored the session's will whether the will's user may still publish it. The next
+ * mqtt_session_then callback runs once the will's `site_verdict` is known. */
+void mqtt_request_will_login_check(struct mqtt_session *s);
 /* [loop] Checks a will's login for another server, and returns the reply as a static text. */
-slice mqtt_will_reply_to_login_check(const struct mqtt_account *a, slice request);
+slice mqtt_serve_will_login_check(const struct mqtt_account *a, slice request);
 /* Returns whether a record can hold the will. Without `h`, any size counts as fitting. */
 bool mqtt_will_is_storable(const struct mqtt_host *h, const struct mqtt_will *w);
 /* Frees a will. NULL is allowed. */

@@ -1,8 +1,9 @@
-/* The copy of a will that a session and its record keep, and the check of its user at another site.
+/* Keeps a will in its session and record, and asks the server that stored it to check the will's user.
  *
- * The request $MQTT.JSA.<node>.PR.will has a byte for `configured`, the user and the subject with their
- * lengths as varints, and the login. The reply has `success`, or an error with the code 403. It is empty if
- * the server cannot check the login either, or is of an earlier release. */
+ * The request $MQTT.JSA.<node>.PR.will has a byte that says whether the user is listed in the configuration,
+ * the user and the subject with their lengths as varints, and the login. The reply has `success`, or an error
+ * with the code 403. It is empty if the other server cannot check the login either, or is of an earlier
+ * release. */
 #include "client/login_record.h"
 #include "base/must.h"
 #include "codec/bytes.h"
@@ -60,7 +61,7 @@ void mqtt_will_free(struct mqtt_will *w)
 
 /* ---- the check of the will's user ---- */
 
-struct login_record_check mqtt_will_make_login_check(const struct mqtt_account *a, const struct mqtt_will *w)
+struct login_record_check mqtt_make_will_login_check(const struct mqtt_account *a, const struct mqtt_will *w)
 {
     return (struct login_record_check){.host = a->host->clients,
                                        .account = a->account,
@@ -80,7 +81,7 @@ static void on_checked(struct mqtt_session *s, void *, struct mqtt_js_response *
         s->will->site_verdict = MQTT_SITE_ALLOWS;
 }
 
-void mqtt_will_request_remote_login_check(struct mqtt_session *s)
+void mqtt_request_will_login_check(struct mqtt_session *s)
 {
     char subject[MQTT_NAME];
     SCOPED_BUF body = {0};
@@ -101,7 +102,7 @@ void mqtt_will_request_remote_login_check(struct mqtt_session *s)
         mqtt_session_request(s, &q, on_checked, NULL);
 }
 
-slice mqtt_will_reply_to_login_check(const struct mqtt_account *a, slice request)
+slice mqtt_serve_will_login_check(const struct mqtt_account *a, slice request)
 {
     struct byte_reader r = byte_reader_of(request);
     struct login_record_check check = {
@@ -111,7 +112,7 @@ slice mqtt_will_reply_to_login_check(const struct mqtt_account *a, slice request
     check.subject = take_bytes(&r, take_uv(&r));
     check.record = take_bytes(&r, reader_left(&r));
     if (r.bad || !codec_subject_is_valid(check.subject) ||
-        login_record_awaits_account(check.host, check.record))
+        login_record_is_account_loading(check.host, check.record))
         return SLICE_LIT("{}");
     if (login_record_refusal(&check) != NULL)
         return SLICE_LIT("{\"error\":{\"code\":403}}");

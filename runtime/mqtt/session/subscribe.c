@@ -55,7 +55,7 @@ struct mqtt_batch {
     bool has_started, has_parked;
     struct net_timer timer; /* Resumes reading after PING_DELAY, so that pings get their replies. */
     int64_t since;          /* when the present wait began */
-    uint64_t backlog_end;   /* The last stored message that the session knew of when the batch began. */
+    uint64_t backlog_end;   /* The newest sequence in the session's queue when these SUBSCRIBEs began. */
     uint64_t ticket;        /* The ticket that the present wait is for (sync.h, retained.h). */
 };
 
@@ -89,7 +89,7 @@ static void read_item(struct client *c, const struct codec_mqtt_filter *f, uint3
     }
 }
 
-static uint64_t backlog_end(const struct mqtt_session *s)
+static uint64_t newest_queued_seq(const struct mqtt_session *s)
 {
     return s->reading.newest > 0 ? s->reading.newest : s->reading.backlog;
 }
@@ -101,7 +101,8 @@ static struct packet *add_packet(struct client *c, const struct codec_mqtt_filte
     struct mqtt_session *s = mqtt_of(c)->session;
     if (s->batch == NULL) {
         s->batch = must_malloc(sizeof *s->batch);
-        *s->batch = (struct mqtt_batch){.type = type, .since = s->loop->now, .backlog_end = backlog_end(s)};
+        *s->batch =
+            (struct mqtt_batch){.type = type, .since = s->loop->now, .backlog_end = newest_queued_seq(s)};
     }
     struct packet *b =
         calloc(1, sizeof *b + p->count * sizeof b->items[0] + MQTT_SUBJECT_ROOM(p->filters.len));
@@ -208,16 +209,17 @@ static void start_feed(struct mqtt_feed *f)
     mqtt_feed_listen(f);
 }
 
-static bool asks_for_retained(const struct mqtt_filter *f, const struct item *item)
+static bool must_send_retained(const struct mqtt_filter *f, const struct item *item)
 {
     return f->group.len == 0 && (item->retain_handling == 0 || (item->retain_handling == 1 && item->is_new));
 }
 
 /* After a crash, the first message of the backlog must also get the next packet id again. */
-static void hold_retained_for_queued_msgs(struct mqtt_session *s, const struct item *item)
+static void schedule_retained_after_backlog(struct mqtt_session *s, const struct item *item)
 {
-    if (!item->is_new || (s->uncertain && s->queue.sent_at == 0) || backlog_end(s) < s->batch->backlog_end)
-        s->queue.retained_after = backlog_end(s);
+    if (!item->is_new || (s->uncertain && s->queue.sent_at == 0) ||
+        newest_queued_seq(s) < s->batch->backlog_end)
+        s->queue.retained_after = newest_queued_seq(s);
     else if (s->queue.retained_after < s->batch->backlog_end)
         s->queue.retained_after = s->batch->backlog_end;
 }
@@ -232,9 +234,9 @@ static void send_suback_and_retained(struct mqtt_session *s, const struct packet
         if (f == NULL)
             continue;
         if (s->queued)
-            hold_retained_for_queued_msgs(s, item);
+            schedule_retained_after_backlog(s, item);
         f->awaits_retained = false;
-        if (asks_for_retained(f, item)) {
+        if (must_send_retained(f, item)) {
             mqtt_queue_retained(s, f, NULL);
             mqtt_crossing_watch(s, f);
         }
@@ -249,7 +251,7 @@ static void answer_subscribe(struct mqtt_session *s)
 {
     if (mqtt_retained_is_current(s->account, s->loop, s->batch->ticket)) {
         if (!s->queued)
-            mqtt_each_feed(s, mqtt_queue_hold_retained_for_backlog);
+            mqtt_each_feed(s, mqtt_queue_retained_after_backlog);
         for (const struct packet *p = s->batch->first; p != NULL && !s->closed; p = p->next)
             send_suback_and_retained(s, p);
         end_batch(s);
@@ -385,8 +387,8 @@ static bool has_room(struct mqtt_session *s, const struct item *item, bool is_ne
     return false;
 }
 
-/* Returns whether the memory budget admits the filter, and logs a refusal. A filter of a stored queue stays
- * in memory after the connection has ended. */
+/* Returns whether the memory budget allows another filter, and logs a refusal. The check is needed because a
+ * queue's filters stay in memory after the connection has ended. */
 static bool has_memory(struct mqtt_session *s, const struct item *item)
 {
     enum { FILTER_BYTES = 512, KEY_COPIES = 4 };
@@ -439,7 +441,7 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
     if (lowered && !f->lowered)
         mqtt_queue_forget_filter(s, f);
     f->lowered = lowered;
-    f->awaits_retained |= asks_for_retained(f, item);
+    f->awaits_retained |= must_send_retained(f, item);
     f->qos = item->qos;
     f->options = item->options;
     mqtt_filter_adjust_feeds(s, f);

@@ -200,7 +200,7 @@ bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const st
     struct peer_reply *r = must_calloc(1, sizeof *r + m->reply.len + 1);
     r->waiter = (struct mqtt_waiter){.loop = l, .fn = send_reply, .ctx = r};
     r->account = a;
-    r->body = slice_eq_str(request, "PR.will") ? mqtt_will_reply_to_login_check(a, m->data) : SLICE_LIT("{}");
+    r->body = slice_eq_str(request, "PR.will") ? mqtt_serve_will_login_check(a, m->data) : SLICE_LIT("{}");
     memcpy(r->subject, m->reply.ptr, m->reply.len);
     if (slice_eq_str(request, "PR.verify"))
         mqtt_signal_all(a, MQTT_SIGNAL_VERIFY, 0);

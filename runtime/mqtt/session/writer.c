@@ -1,14 +1,13 @@
-/* Stores the messages that a session publishes, in their order and through transient failures.
+/* Stores the messages that a session publishes, in order, and retries after transient failures.
  *
  * The writes form a pipeline (core/pipeline.h). The leader of $MQTT_msgs refuses a message whose predecessor
- * it lacks, and recognizes a repeat (mqtt/queues/publishers.c). A new leader cannot recognize one, so a
- * message of QoS 1 may then be stored twice. Messages of QoS 2 and wills have a message ID.
+ * it lacks, and detects a retry (mqtt/queues/publishers.c). A new leader cannot detect one, so a message of
+ * QoS 1 may then be stored twice. Messages of QoS 2 and wills have a message ID.
  *
- * A late repeat must not follow what the client has since published over another connection. So retries end
+ * A late retry must not follow what the client has since published over another connection. So retries end
  * when another connection takes the session over, and a server that may have missed a takeover reads the
- * record first. After the process has been paused, that also holds for a first attempt, whose PUBLISH may be
- * old. A retained value that is already on its way is refused by the stream's leader
- * (mqtt/queues/retained_fence.h). */
+ * session record first. After a process freeze, it reads the record even before a first attempt. A retained
+ * value that is already in flight is refused by the stream's leader (mqtt/queues/retained_fence.h). */
 #include "mqtt/session/session.h"
 
 #include "base/hash.h"
@@ -29,17 +28,17 @@ struct write {
     mqtt_written_fn *fn;
     void *ctx;
     uint64_t seq; /* The stream sequence, once the write has ended. 0 then means MQTT_CONFLICT. */
-    /* How long the writer retries on a full stream, or 0 until it first finds the stream full. */
+    /* How long retries on a full stream go on, in ns from the first failure; 0 until the stream is full. */
     int64_t full_until;
     unsigned flags;
     bool was_refused, is_duplicate;
-    /* seemed_late: the leader has refused the retained value as late. is_current: the record has since shown
-     * that this server still owns the session. */
+    /* seemed_late: the leader has refused the retained value, as a later connection of the client wrote the
+     * topic. is_current: the session's record has since shown that this server still owns it. */
     bool seemed_late, is_current;
 };
 
 struct mqtt_writer {
-    struct mqtt_pipeline pipe; /* must be first; its `pause` may also be the pending read of the record */
+    struct mqtt_pipeline pipe; /* Must be first. pipe.pause is a timer, or a get of the session record. */
     struct mqtt_session *session;
     struct net_timer timer; /* Detects a missing reply. */
     int64_t asked_at;       /* when the record was last requested */
@@ -226,7 +225,7 @@ static void retry(void *ctx, const struct mqtt_reply *)
 static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *failure)
 {
     struct mqtt_session *s = w->session;
-    int64_t lasted = mqtt_pipeline_waited(&w->pipe);
+    int64_t lasted = mqtt_pipeline_head_age(&w->pipe);
     bool waits_for_room = (first_of(w)->flags & MQTT_WRITE_WILL) && failure->outcome == MQTT_FULL;
     int64_t pause = waits_for_room ? NS_PER_SECOND : MQTT_REFUSAL_PAUSE + mqtt_backoff(lasted);
     /* Only $MQTT_msgs reports that offline queues are making room. So the write of a staged QoS 2 message
@@ -280,7 +279,7 @@ static void on_timer(void *ctx)
     if (mqtt_admission_progress(w->pipe.first->call) > w->pipe.progress_at)
         w->pipe.progress_at = w->pipe.tried_at = mqtt_admission_progress(w->pipe.first->call);
     if (w->pipe.pause != NULL ||
-        (!reply_is_overdue(w) && mqtt_pipeline_waited(&w->pipe) < retry_timeout_of(first_of(w))))
+        (!reply_is_overdue(w) && mqtt_pipeline_head_age(&w->pipe) < retry_timeout_of(first_of(w))))
         return;
     snprintf(text, sizeof text, "no JetStream ack within %s",
              client_duration(retry_timeout_of(first_of(w)), after));
@@ -330,7 +329,7 @@ bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, 
 
 int64_t mqtt_writes_stall(const struct mqtt_session *s)
 {
-    return s->writer != NULL && s->writer->stalled ? 1 + mqtt_pipeline_waited(&s->writer->pipe) : 0;
+    return s->writer != NULL && s->writer->stalled ? 1 + mqtt_pipeline_head_age(&s->writer->pipe) : 0;
 }
 
 bool mqtt_writes_are_many(const struct mqtt_session *s)

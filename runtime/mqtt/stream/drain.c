@@ -1,14 +1,13 @@
-/* Lets the writes by which MQTT clients empty a store pass the storage limits, however far the account or the
- * server is above them. Refusing them would keep the store full.
+/* Lets MQTT clients make the writes that free storage, however far the account or the server is above its
+ * limit. Refusing those writes would keep the store full.
  *
- * | write | bound |
- * | a session record that replaces one; the removal of a retained value | They do not enlarge their stream by
- *   more than STREAM_OVERDRAFT, counted from the first one that this replica has let pass a limit. |
- * | the copy of an unacknowledged message whose consumer is to be deleted | The same. |
- * | a PUBREL of a session with consumers | $MQTT_out stays within 1 MiB. |
+ * Such a write updates a session record, removes a retained value, or copies an unacknowledged message whose
+ * consumer is to be deleted. These writes may enlarge their stream by STREAM_OVERDRAFT, counted from its size
+ * when this replica first let one of them exceed a limit. A PUBREL of a session with consumers is accepted
+ * while $MQTT_out stays within 1 MiB.
  *
- * New session records have an overdraft instead (hosted_mqtt_allowed_excess). They may use a full disk's
- * headroom while their stream is within STREAM_OVERDRAFT. */
+ * New session records have a separate allowance above the limits (hosted_mqtt_max_bytes_over_quota). They may
+ * use a full disk's headroom while their stream is no larger than STREAM_OVERDRAFT. */
 #include "base/memory_budget.h"
 #include "jetstream/stream/stream_private.h"
 #include "mqtt/stream/stream.h"
@@ -57,7 +56,7 @@ static bool is_copy_of_unacked_message(slice subject)
     return slice_starts(slice_from(subject, last), SLICE_LIT("sent-"));
 }
 
-bool mqtt_drain_admits(const struct incoming *d)
+bool mqtt_may_exceed_storage_limit(const struct incoming *d)
 {
     const struct stream_config *c = &d->s->config;
     const enum stream_kind kind = d->s->view.traits.kind;
@@ -78,15 +77,15 @@ bool mqtt_drain_may_use_headroom(const struct incoming *d)
 {
     const struct stream_config *c = &d->s->config;
     const enum stream_kind kind = d->s->view.traits.kind;
-    if (mqtt_drain_admits(d))
+    if (mqtt_may_exceed_storage_limit(d))
         return true;
     return d->entry != NULL && kind == STREAM_KIND_MQTT_SESSIONS &&
            bytes_with_proposals(d->s) + message_size(c->storage, d->subject, d->hdr, d->data) <=
                STREAM_OVERDRAFT;
 }
 
-/* Resets the stream's allowance for growth above a storage limit, once the server has room again. */
-void mqtt_drain_note_room(struct stream *s)
+/* Once the server has room again, forgets how much of STREAM_OVERDRAFT the stream has used. */
+void mqtt_drain_reset_overdraft(struct stream *s)
 {
     if (s->options.quota.server_has_room(s->options.quota.ctx, false))
         s->mqtt.drain_ceiling = 0;

@@ -1,10 +1,12 @@
-/* Handles the refusals and the repeats of the writes of MQTT's publishers. */
+/* Formats the error replies to MQTT publishers, and chooses the duplicate window for their message IDs. */
 #include "jetstream/stream/stream_private.h"
 #include "mqtt/stream/stream.h"
 
-/* An MQTT server waits for its own $MQTT_msgs to refuse a write that only asks for a mapped copy
- * (mqtt/publish/held_ack.h). That refusal begins like a PubAck, so that it names the domain. If `out` is too
- * small for that, the refusal has the usual form. */
+/* Counts a refused MQTT publish. Returns true if it has written the error reply to `out` itself.
+ *
+ * It does so when $MQTT_msgs refuses a write that was sent only to get the message stored under its mapped
+ * subject (mqtt/publish/held_ack.h). That error begins like a PubAck, because the sender must know which
+ * domain has refused the write. If `out` is too small, the error has the usual form. */
 bool mqtt_count_and_format_refusal(struct stream *s, slice reply, const struct js_failure *f,
                                    struct codec_out *out)
 {
@@ -26,7 +28,7 @@ bool mqtt_count_and_format_refusal(struct stream *s, slice reply, const struct j
 }
 
 /* Returns the time in MQTT_SINCE, or 0 if the headers have none. */
-static int64_t original_time_of(slice hdr)
+static int64_t parse_since_header(slice hdr)
 {
     slice digits = SLICE_EMPTY;
     uint64_t since = 0;
@@ -36,9 +38,9 @@ static int64_t original_time_of(slice hdr)
     return since <= INT64_MAX ? (int64_t)since : 0;
 }
 
-/* Returns whether this is the id of a QoS 2 release, "q2-[DOMAIN.]SEQUENCE-HASH" (mqtt/publish/publish.c).
- * The Go server and release 0.3.0 omit the hash, so their IDs can name another message later. */
-static bool is_release_id(slice id)
+/* Returns whether this is the ID of a QoS 2 release, "q2-[DOMAIN.]SEQUENCE-HASH" (mqtt/publish/publish.c).
+ * IDs without the hash, from the Go server or release 0.3.0, do not count, because they can be reused. */
+static bool is_qos2_release_id(slice id)
 {
     const slice prefix = SLICE_LIT("q2-");
     if (!slice_starts(id, prefix))
@@ -49,16 +51,18 @@ static bool is_release_id(slice id)
     return end > prefix.len && id.ptr[end - 1] == '-';
 }
 
-/* A mapped copy can be repeated with its PUBREL, and a single response (mqtt/delivery/sealed.h) at any time.
- * A republished copy's ID contains a sequence, which a restored stream reuses. So that ID gets a longer
- * window only in a resent copy, back to the time of the original (republish.c). */
+/* Returns for how long $MQTT_msgs detects duplicates of this message ID. The IDs of a released QoS 2 message,
+ * of its mapped copy and of the response to a single-response service import never expire, because these can
+ * be retried at any time. The ID of a republished message's copy must expire, because it contains a sequence
+ * that a restored stream reuses. If such a copy is resent, the window is lengthened by the time since its
+ * first attempt (republish.c). */
 int64_t mqtt_duplicate_window_for_id(const struct incoming *d, slice id)
 {
     const slice mapped = SLICE_LIT("mapped-");
-    if (is_release_id(slice_starts(id, mapped) ? slice_from(id, mapped.len) : id) ||
+    if (is_qos2_release_id(slice_starts(id, mapped) ? slice_from(id, mapped.len) : id) ||
         slice_starts(id, SLICE_LIT("mqtt-response-")))
         return INT64_MAX;
-    const int64_t since = slice_starts(id, SLICE_LIT("copy-")) ? original_time_of(d->hdr) : 0,
+    const int64_t since = slice_starts(id, SLICE_LIT("copy-")) ? parse_since_header(d->hdr) : 0,
                   age = since > 0 && since < d->ts ? d->ts - since : 0;
     return id_window(d->s) < INT64_MAX - age ? id_window(d->s) + age : INT64_MAX;
 }

@@ -1,16 +1,15 @@
-/* Gives each MQTT message that a stream republishes its copy in $MQTT_msgs.
+/* Stores a copy in $MQTT_msgs of each MQTT message that a stream republishes.
  *
- * If the publisher waits for the stream, its acknowledgement covers that copy. So the stream sends no PubAck.
- * It gives the sink's `republish` the copy, on its stored subject and with the publisher's reply subject, and
- * $MQTT_msgs replies in its place. The live message comes first, and has that reply subject only to tell the
- * sink of the copy. Without a reply the publisher repeats its message, so a duplicate yields the copy again,
- * with the same ID.
+ * If the publisher awaits the stream's PubAck, that must cover the copy, so the stream sends none itself. It
+ * passes the copy to the sink's `republish`, with the publisher's reply subject, and $MQTT_msgs replies in
+ * its place. The live message goes first, and has that reply subject only to tell the sink that a copy
+ * follows. A publisher that gets no reply retries, so a duplicate sends the copy again, with the same ID.
  *
- * No publisher waits for a message from a source, an import or another domain, or in an atomic batch. Before
- * it stores the first one, the leader records FACT_UNCOPIED, the sequence from which copies may be missing.
- * It advances that as $MQTT_msgs confirms them, and erases it after the last. A leader that finds
- * FACT_UNCOPIED sends the copies of the stored messages from there on again. Their IDs make them duplicates
- * if they had arrived. A message that the stream has removed meanwhile gets no further copy. */
+ * No publisher awaits a message from a source, an import or another domain, or in an atomic batch. Before
+ * storing the first such message, the leader records FACT_UNCOPIED, the sequence from which copies may be
+ * missing. It advances the fact as $MQTT_msgs confirms copies, and erases it after the last. A new leader
+ * resends the copies from that sequence on, and their IDs prevent duplicates. A message that the stream has
+ * removed meanwhile gets no further copy. */
 #include "base/duration.h"
 #include "codec/sink.h"
 #include "jetstream/stream/stream_private.h"
@@ -39,19 +38,21 @@ static uint64_t stream_hash_for_copy_ids(const struct stream *s)
     return hash_bytes(s->config.name, (uint64_t)s->options.created);
 }
 
-/* The reply to a write on one of MQTT's own subjects must come from the publisher's own domain. */
-static bool has_waiting_publisher(const struct incoming *d)
+/* Returns whether an MQTT publisher awaits a PubAck for this message's copy in $MQTT_msgs. A message on a
+ * "$MQTT." subject yields false, because only the publisher's own domain may acknowledge it. */
+static bool does_publisher_await_copy_puback(const struct incoming *d)
 {
     const struct stream_entry *e = d->entry;
     return has_qos(d->hdr) && mqtt_copy_is_confirmed(e->message.reply) && e->batch.len == 0 && !e->more &&
            !e->trace_only && !d->s->config.no_ack && !slice_starts(e->message.subject, SLICE_LIT("$MQTT."));
 }
 
-/* Gives the sink the copy of `m`, which has a QoS and is republished to `to`, once `mark` is durable. With
- * `is_repeat` the copy has MQTT_SINCE. It has an ID only if the message has one, or FACT_UNCOPIED covers it.
- * That ID replaces the message's own, which another stream may see too. */
-static void send_copy(struct stream *s, slice to, slice reply, const struct store_msg *m, uint64_t mark,
-                      bool is_repeat)
+/* Builds the copy for $MQTT_msgs of the message `m`, republished to `to`, and passes it to the sink once the
+ * write position `mark` is durable. With `is_repeat`, an MQTT_SINCE header gives the time of `m`. The copy
+ * gets a message ID if `m` has one, or if a new leader could resend the copy (FACT_UNCOPIED is set). The ID
+ * is a new one, because another stream may republish a message with the same ID. */
+static void send_copy_to_mqtt_msgs(struct stream *s, slice to, slice reply, const struct store_msg *m,
+                                   uint64_t mark, bool is_repeat)
 {
     struct codec_out *out = &s->copy_hdr;
     const size_t head = sizeof "NATS/1.0\r\nNmqtt-Pub:1\r\n" - 1;
@@ -84,7 +85,7 @@ static void send_copy(struct stream *s, slice to, slice reply, const struct stor
         codec_out_put(out, SLICE_LIT("\r\n"));
     }
     codec_headers_end(out);
-    /* After an allocation failure the sender gets no reply, and repeats the message or its copy. */
+    /* After an allocation failure no PubAck arrives, so the publisher or this stream retries. */
     if (!codec_out_ok(out))
         return;
     reply_republish(
@@ -99,11 +100,12 @@ static void send_copy(struct stream *s, slice to, slice reply, const struct stor
 bool mqtt_republish_duplicate(const struct incoming *d, uint64_t seq)
 {
     slice to;
-    if (d->s->mappings.republish == NULL || !has_waiting_publisher(d) || policy_skips(d) ||
+    if (d->s->mappings.republish == NULL || !does_publisher_await_copy_puback(d) || policy_skips(d) ||
         !republish_to(d->s, d->subject, d->now, &to) || to.ptr[0] == '$')
         return false;
-    send_copy(d->s, to, d->entry->message.reply,
-              &(struct store_msg){.seq = seq, .hdr = d->hdr, .data = d->data}, reply_mark(d->s), false);
+    send_copy_to_mqtt_msgs(d->s, to, d->entry->message.reply,
+                           &(struct store_msg){.seq = seq, .hdr = d->hdr, .data = d->data}, reply_mark(d->s),
+                           false);
     return true;
 }
 
@@ -115,7 +117,8 @@ void mqtt_copies_free(struct stream *s)
     s->mqtt.copies = (struct mqtt_copies){0};
 }
 
-/* Loads the FACT_UNCOPIED of an earlier leader or server run. Returns false if that fails for now. */
+/* Loads the sequence from which an earlier leader or server run may have left copies unsent (FACT_UNCOPIED).
+ * Returns false if that fails for now. */
 static bool load(struct stream *s)
 {
     struct mqtt_copies *c = &s->mqtt.copies;
@@ -149,12 +152,13 @@ static void record(struct stream *s, uint64_t from)
 
 static bool needs_copy_in_mqtt_msgs(const struct incoming *d)
 {
-    return d->s->mappings.republish != NULL && has_qos(d->hdr) && !has_waiting_publisher(d) &&
+    return d->s->mappings.republish != NULL && has_qos(d->hdr) && !does_publisher_await_copy_puback(d) &&
            transform_matches(d->s->mappings.republish, d->subject);
 }
 
-/* If FACT_UNCOPIED cannot be recorded, the copy is retried only from memory. */
-void mqtt_copies_prepare(const struct incoming *d)
+/* If no publisher would retry this message's copy to $MQTT_msgs, records in FACT_UNCOPIED that copies may be
+ * missing from this sequence on. If that fails, the copy is retried only from memory. */
+void mqtt_copies_save_first_uncopied(const struct incoming *d)
 {
     struct stream *s = d->s;
     if (d->entry->batch.len > 0 || d->entry->more) /* Recording FACT_UNCOPIED must not split a batch. */
@@ -177,7 +181,7 @@ bool mqtt_republish(const struct incoming *d, slice to, const struct store_msg *
 {
     struct stream *s = d->s;
     char text[REPLY_MAX];
-    const bool is_awaited = has_waiting_publisher(d);
+    const bool is_awaited = does_publisher_await_copy_puback(d);
     if (to.ptr[0] == '$' || (!is_awaited && (s->mqtt.copies.from == 0 || !needs_copy_in_mqtt_msgs(d)))) {
         republish(s, to, m, last, mark);
         return false;
@@ -185,12 +189,12 @@ bool mqtt_republish(const struct incoming *d, slice to, const struct store_msg *
     if (!is_awaited)
         seqset_insert(&s->mqtt.copies.unconfirmed, m->seq);
     const slice reply = is_awaited ? d->entry->message.reply : reply_for(s, m->seq, text);
-    republish_live(s, to, reply, m, last, mark);
-    send_copy(s, to, reply, m, mark, false);
+    republish_with_reply_subject(s, to, reply, m, last, mark);
+    send_copy_to_mqtt_msgs(s, to, reply, m, mark, false);
     return is_awaited;
 }
 
-void mqtt_copies_confirm(struct stream *s, const struct stream_message *m)
+void mqtt_copies_on_puback(struct stream *s, const struct stream_message *m)
 {
     struct mqtt_copies *c = &s->mqtt.copies;
     uint64_t seq = 0;
@@ -205,9 +209,9 @@ void mqtt_copies_confirm(struct stream *s, const struct stream_message *m)
     stream_wake(s, STREAM_NOW);
 }
 
-/* Sends the copy of a stored message, and adds its size to *bytes. Forgets a message that is gone or needs
- * none. Returns false if the store cannot read it now. */
-static bool resend_session_copy(struct stream *s, uint64_t seq, int64_t now, size_t *bytes)
+/* Resends the copy of message `seq`, and adds its size to *bytes. Gives up on a message that is gone or needs
+ * no copy. Returns false if the store cannot read the message now. */
+static bool resend_stored_copy(struct stream *s, uint64_t seq, int64_t now, size_t *bytes)
 {
     struct mqtt_copies *c = &s->mqtt.copies;
     char text[REPLY_MAX];
@@ -217,7 +221,7 @@ static bool resend_session_copy(struct stream *s, uint64_t seq, int64_t now, siz
     if (rc == STORE_AGAIN || store_error_is_transient(rc))
         return false;
     if (rc == STORE_OK && has_qos(m.hdr) && republish_to(s, m.subject, now, &to) && to.ptr[0] != '$') {
-        send_copy(s, to, reply_for(s, seq, text), &m, reply_mark(s), true);
+        send_copy_to_mqtt_msgs(s, to, reply_for(s, seq, text), &m, reply_mark(s), true);
         c->awaited++;
         *bytes += m.data.len;
     } else {
@@ -226,8 +230,8 @@ static bool resend_session_copy(struct stream *s, uint64_t seq, int64_t now, siz
     return true;
 }
 
-/* Resends unconfirmed copies, except those that were first sent after the end of the previous pass. */
-static void continue_resending(struct stream *s, int64_t now)
+/* Resends the next few copies that lack a PubAck. Copies newer than the last full round wait for the next. */
+static void resend_next_unconfirmed_copies(struct stream *s, int64_t now)
 {
     struct mqtt_copies *c = &s->mqtt.copies;
     uint64_t seq, last;
@@ -240,7 +244,7 @@ static void continue_resending(struct stream *s, int64_t now)
             c->send_at = now + PASS_INTERVAL;
             return;
         }
-        if (!resend_session_copy(s, seq, now, &bytes)) {
+        if (!resend_stored_copy(s, seq, now, &bytes)) {
             c->send_at = now + READ_PAUSE;
             return;
         }
@@ -249,8 +253,9 @@ static void continue_resending(struct stream *s, int64_t now)
     c->send_at = now + (c->awaited > 0 ? STEP_TIMEOUT : 0);
 }
 
-/* Returns the value for FACT_UNCOPIED, which is not erased while a message in flight relies on it. */
-static uint64_t first_seq_without_copy(const struct stream *s)
+/* Returns the first sequence whose copy is unconfirmed, for FACT_UNCOPIED, or 0 if the fact can be erased.
+ * Proposed messages will need copies too, so while there are any, the result is at most the next sequence. */
+static uint64_t first_seq_with_unconfirmed_copy(const struct stream *s)
 {
     uint64_t first, last;
     return seqset_next_run(&s->mqtt.copies.unconfirmed, 0, &first, &last) ? first
@@ -258,24 +263,24 @@ static uint64_t first_seq_without_copy(const struct stream *s)
                                                                           : 0;
 }
 
-int64_t mqtt_copies_turn(struct stream *s, int64_t now)
+int64_t mqtt_copies_resend_unconfirmed(struct stream *s, int64_t now)
 {
     struct mqtt_copies *c = &s->mqtt.copies;
     if (!load(s) || c->from == 0)
         return STORE_TIME_NONE;
     if (now >= c->send_at)
-        continue_resending(s, now);
-    if (now >= c->record_at && first_seq_without_copy(s) != c->from) {
-        record(s, first_seq_without_copy(s));
+        resend_next_unconfirmed_copies(s, now);
+    if (now >= c->record_at && first_seq_with_unconfirmed_copy(s) != c->from) {
+        record(s, first_seq_with_unconfirmed_copy(s));
         c->record_at = now + RECORD_INTERVAL;
     }
-    return first_seq_without_copy(s) != c->from ? sooner(c->record_at, c->send_at)
-           : c->from != 0                       ? c->send_at
-                                                : STORE_TIME_NONE;
+    return first_seq_with_unconfirmed_copy(s) != c->from ? sooner(c->record_at, c->send_at)
+           : c->from != 0                                ? c->send_at
+                                                         : STORE_TIME_NONE;
 }
 
-void mqtt_copies_close(struct stream *s)
+void mqtt_copies_save_progress_at_close(struct stream *s)
 {
     if (!is_replicated(s) && s->mqtt.copies.from != 0 && load(s))
-        record(s, first_seq_without_copy(s));
+        record(s, first_seq_with_unconfirmed_copy(s));
 }

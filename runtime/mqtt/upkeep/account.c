@@ -174,7 +174,7 @@ static void adopt_token(struct mqtt_account *a, slice json)
     pthread_mutex_unlock(&a->lock);
 }
 
-static void request_next_stream_or_fail(struct mqtt_account *a, const char *error)
+static void continue_stream_setup_or_fail(struct mqtt_account *a, const char *error)
 {
     if (error != NULL)
         end_building(a, error);
@@ -196,12 +196,12 @@ static void on_stream_names(void *ctx, const struct mqtt_reply *r)
                      "old session streams ($MQTT_sess_*) in account \"%.*s\": " MQTT_OLD_LAYOUT_REMEDY,
                      LOG_SLICE(a->account->name));
     }
-    request_next_stream_or_fail(a, error[0] != '\0' ? error : NULL);
+    continue_stream_setup_or_fail(a, error[0] != '\0' ? error : NULL);
 }
 
 /* An old Go server had one stream for each session. The Go server 2.15 converts those streams only when it
  * creates $MQTT_sess itself, so midge must not create $MQTT_sess while they exist. */
-static void look_for_old_sessions(struct mqtt_account *a)
+static void look_for_legacy_session_streams(struct mqtt_account *a)
 {
     const struct mqtt_request q = {.kind = "SN",
                                    .retry_timeout = MQTT_LOGIN_RETRY_TIMEOUT,
@@ -250,9 +250,9 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
     if (!missing)
         b->at++;
     if (missing && b->at == 0)
-        look_for_old_sessions(a);
+        look_for_legacy_session_streams(a);
     else if (retained_existed)
-        mqtt_retained_check_layout(a, b->loop, r->data, request_next_stream_or_fail);
+        mqtt_retained_check_layout(a, b->loop, r->data, continue_stream_setup_or_fail);
     else
         request_next_stream(a);
 }
@@ -270,8 +270,9 @@ static void on_pong(void *ctx, const struct mqtt_reply *r)
         load_retained(a);
 }
 
-/* Restores lost queues before the account is ready, so that they miss no message of the waiting logins.
- * mqtt_link_tick retries after a failure. The ping also shows whether streams capture topics. */
+/* Pings the leader of $MQTT_msgs, and restores lost queues before the account is ready, so that they miss
+ * nothing that waiting clients publish. mqtt_link_tick retries after a failure. The reply also shows whether
+ * user streams listen on topics. */
 static void restore_queues(struct mqtt_account *a)
 {
     char subject[MQTT_NAME];
@@ -281,7 +282,7 @@ static void restore_queues(struct mqtt_account *a)
         load_retained(a);
 }
 
-static void on_domain_record_lookup_reply(void *ctx, const struct mqtt_reply *r)
+static void on_domain_session_search_reply(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_account *a = ctx;
     SCOPED_RESPONSE answer;
@@ -290,9 +291,8 @@ static void on_domain_record_lookup_reply(void *ctx, const struct mqtt_reply *r)
     restore_queues(a);
 }
 
-/* Most servers have never had a domain, and this check lets their logins skip the search for such a record.
- */
-static void look_for_records_with_domain(struct mqtt_account *a)
+/* Checks whether any session record was saved under a domain. If none was, logins need not search for one. */
+static void search_domain_session_records(struct mqtt_account *a)
 {
     const struct mqtt_request q = {.kind = "ML",
                                    .retry_timeout = MQTT_SHORT_RETRY_TIMEOUT,
@@ -300,7 +300,7 @@ static void look_for_records_with_domain(struct mqtt_account *a)
                                    .body = SLICE_LIT("{\"last_by_subj\":\"$MQTT.sess.*.*\"}")};
     a->may_have_other_names = a->may_have_other_names && a->had_records;
     if (!a->may_have_other_names || a->token[0] != '\0' ||
-        !mqtt_send_request(a, a->building.loop, &q, on_domain_record_lookup_reply, a))
+        !mqtt_send_request(a, a->building.loop, &q, on_domain_session_search_reply, a))
         restore_queues(a);
 }
 
@@ -309,7 +309,7 @@ static void request_next_stream(struct mqtt_account *a)
     const struct mqtt_building *b = &a->building;
     char subject[2 * MQTT_NAME], body[MQTT_RECORD_GET + 512];
     if (b->at == SPECS) {
-        look_for_records_with_domain(a);
+        search_domain_session_records(a);
         return;
     }
     const struct stream_spec *s = &specs[b->at];
@@ -386,7 +386,7 @@ static enum delivery_verdict take_reply(struct delivery_service *s, struct deliv
                                         struct message *m)
 {
     struct mqtt_account *a = CONTAINER_OF(s, struct mqtt_account, replies);
-    /* A server that had MQTT before its restart must not answer the probes for its former sessions. */
+    /* Without an MQTT listener, ignore liveness probes, so sessions last served here count as offline. */
     if (!a->host->only_relays && mqtt_take_peer_request(a, net_connection_loop(d->loop), m))
         return DELIVERY_YES;
     return mqtt_take_reply(a, from, m);
@@ -405,7 +405,7 @@ static struct mqtt_account *new_account(struct mqtt_host *h, struct account *acc
     if (a->account != NULL) {
         choose_domain(a);
         if (h->only_relays)
-            mqtt_relay_new(a);
+            mqtt_relay_create_for_account(a);
         else
             mqtt_sync_new(a);
         if (mqtt_requests_open(a, r) && (h->only_relays || mqtt_takeover_open(a, r)))

@@ -18,7 +18,7 @@ struct sweep {
     uint64_t seq;        /* The sequence of the current queue entry. */
     uint64_t reads_left; /* Bounds the sweep, because entries may be rewritten faster than they are read. */
     char hash[MQTT_HASH + 1];
-    unsigned former_lookups; /* The lookups in flight for the session of `hash` under former domains. */
+    unsigned former_lookups; /* Record lookups sent for earlier domains: first for none, then for any. */
 };
 
 static void on_reply(void *ctx, const struct mqtt_reply *reply)
@@ -58,8 +58,8 @@ static bool on_record(struct sweep *s, const struct mqtt_js_response *answer)
     if (answer->outcome != MQTT_ABSENT)
         return next_entry(s, answer);
     if (s->account->may_have_other_names && s->former_lookups < 2)
-        return send_sweep_request(
-            s, mqtt_former_domain_record_request(s->hash, s->former_lookups++ > 0, room), on_record);
+        return send_sweep_request(s, mqtt_make_former_record_request(s->hash, s->former_lookups++ > 0, room),
+                                  on_record);
     memcpy(body, s->hash, MQTT_HASH);
     const struct mqtt_request q = {.kind = "QR",
                                    .subject = mqtt_link_subject(s->account, "sweep", subject),

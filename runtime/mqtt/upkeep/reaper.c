@@ -529,7 +529,7 @@ static void on_tick(void *ctx)
     mqtt_link_tick(r->account, r->loop);
     start_scan(r);
     sweep_if_due(r);
-    mqtt_mark_interrupted_qos2_releases(r->account, r->loop);
+    mqtt_save_ids_of_unfinished_pubrels(r->account, r->loop);
     probe_peers(r);
     if (mqtt_clock_check(r->account->host))
         mqtt_retained_expire(r->account, r->loop);

@@ -1,14 +1,14 @@
-/* Marks the QoS 2 messages that are stored for the sessions and also still staged, before $MQTT_msgs forgets
- * their IDs. A crash or an outage has interrupted their release, and the client may repeat its PUBREL at any
- * time.
+/* A PUBREL is *interrupted* if its message is in $MQTT_msgs but still staged in $MQTT_qos2in. The client may
+ * repeat it at any time, so this records its message ID before $MQTT_msgs drops that as too old.
  *
- * A *mark* is a message in $MQTT_qos2in whose subject is that of the staged message, "-" and its sequence.
- * Its body is the ID. The staged message stays, because a capturing stream may still lack it. The header
- * MQTT_UNCOPIED says that $MQTT_msgs had no mapped copy, which the server beyond a leaf link may owe.
+ * A *release record* (`mark` in the code) is a message in $MQTT_qos2in. Its subject is that of the staged
+ * message, "-" and that message's sequence, and its body is the ID. The staged message stays, because a user
+ * stream may still lack it. The header MQTT_UNCOPIED says that $MQTT_msgs had no mapped copy, which the
+ * server beyond a leaf link may still have to store.
  *
- * A sweep reads $MQTT_qos2in, asks the leader of $MQTT_msgs about each staged message, and deletes the marks
- * whose message has gone. It runs only when IDs that no sweep has covered are on their way out, which takes
- * thousands of new ones. Any failure ends it, and the next one starts from the beginning. Owner thread: the
+ * A sweep reads $MQTT_qos2in, asks the leader of $MQTT_msgs about each staged message, and deletes the
+ * records whose message has gone. It runs only when IDs that no sweep has checked will soon be forgotten,
+ * which takes thousands of new IDs. Any failure ends it, and the next one starts over. Owner thread: the
  * first loop. */
 #include "mqtt/publish/publish.h"
 #include "base/must.h"
@@ -26,7 +26,7 @@ struct sweep {
     struct net_loop *loop;
     /* Handles the next response, and returns whether it has sent another request. */
     bool (*step)(struct sweep *, struct mqtt_js_response *);
-    uint64_t ids_end, staged_end;    /* The last sequences of $MQTT_msgs and $MQTT_qos2in at the beginning. */
+    uint64_t ids_end, staged_end;    /* the last sequences of $MQTT_msgs and $MQTT_qos2in at the start */
     struct mqtt_js_response current; /* The message of $MQTT_qos2in that is being checked. */
 };
 
@@ -95,30 +95,30 @@ static bool write_mark(struct sweep *s, bool lacks_copy)
     if (line[0] != '\0' || lacks_copy)
         snprintf(hdr, sizeof hdr, "NATS/1.0\r\n%s%s\r\n", line, lacks_copy ? MQTT_UNCOPIED ":1\r\n" : "");
     const struct mqtt_request q = {.kind = "MS",
-                                   .subject = mqtt_pubrel_record_subject(staged, &subject),
+                                   .subject = mqtt_put_release_record_subject(staged, &subject),
                                    .hdr = slice_str(hdr),
-                                   .body = mqtt_release_id(s->account, staged, id)};
+                                   .body = mqtt_qos2_message_id(s->account, staged, id)};
     return send_step(s, q, load_next_staged_message);
 }
 
-static bool on_mapped_copy_id_reply(struct sweep *s, struct mqtt_js_response *answer)
+static bool record_release_after_copy_lookup(struct sweep *s, struct mqtt_js_response *answer)
 {
     return !answer->has_error && write_mark(s, !answer->duplicate);
 }
 
-static bool on_message_id_reply(struct sweep *s, struct mqtt_js_response *answer)
+static bool record_release_if_id_is_stored(struct sweep *s, struct mqtt_js_response *answer)
 {
     char id[MQTT_RECORD_SUBJECT], mapped[sizeof "mapped-" + MQTT_RECORD_SUBJECT];
     if (!answer->duplicate)
         return load_next_staged_message(s, answer);
     if (s->account->host->alone)
         return write_mark(s, false);
-    mqtt_release_id(s->account, &s->current.message, id);
+    mqtt_qos2_message_id(s->account, &s->current.message, id);
     snprintf(mapped, sizeof mapped, "mapped-%s", id);
-    return ask_leader_if_id_is_stored(s, slice_str(mapped), on_mapped_copy_id_reply);
+    return ask_leader_if_id_is_stored(s, slice_str(mapped), record_release_after_copy_lookup);
 }
 
-static bool delete_release_marker_if_unused(struct sweep *s, struct mqtt_js_response *answer)
+static bool delete_orphaned_pubrel_record(struct sweep *s, struct mqtt_js_response *answer)
 {
     char body[MQTT_NAME];
     const struct mqtt_request q = {.kind = "MD",
@@ -128,7 +128,7 @@ static bool delete_release_marker_if_unused(struct sweep *s, struct mqtt_js_resp
                                           : load_next_staged_message(s, answer);
 }
 
-static slice take_last_number(slice *text)
+static slice take_trailing_digits(slice *text)
 {
     size_t at = text->len;
     while (at > 0 && text->ptr[at - 1] >= '0' && text->ptr[at - 1] <= '9')
@@ -159,15 +159,15 @@ static bool on_message(struct sweep *s, struct mqtt_js_response *answer)
     s->current = *answer;
     answer->memory = NULL;
     slice rest = answer->message.subject;
-    const slice number = take_last_number(&rest);
+    const slice number = take_trailing_digits(&rest);
     if (remove_trailing_byte_if_equal(&rest, '.'))
-        return ask_leader_if_id_is_stored(s, mqtt_release_id(s->account, &answer->message, text),
-                                          on_message_id_reply);
+        return ask_leader_if_id_is_stored(s, mqtt_qos2_message_id(s->account, &answer->message, text),
+                                          record_release_if_id_is_stored);
     const bool is_mark = number.len > 0 && number.len <= DIGITS_MAX && number.ptr[0] != '0' &&
-                         remove_trailing_byte_if_equal(&rest, '-') && take_last_number(&rest).len > 0 &&
+                         remove_trailing_byte_if_equal(&rest, '-') && take_trailing_digits(&rest).len > 0 &&
                          remove_trailing_byte_if_equal(&rest, '.');
     snprintf(text, sizeof text, "{\"seq\":%.*s}", LOG_SLICE(slice_first(number, DIGITS_MAX)));
-    return is_mark ? load(s, text, delete_release_marker_if_unused) : load_next_staged_message(s, answer);
+    return is_mark ? load(s, text, delete_orphaned_pubrel_record) : load_next_staged_message(s, answer);
 }
 
 static bool on_staging_stream_info_reply(struct sweep *s, struct mqtt_js_response *answer)
@@ -177,7 +177,7 @@ static bool on_staging_stream_info_reply(struct sweep *s, struct mqtt_js_respons
 }
 
 /* If $MQTT_msgs ends below the last sequence already checked, it was recreated, so the check starts over. */
-static bool on_message_id_range_reply(struct sweep *s, struct mqtt_js_response *answer)
+static bool scan_staged_msgs_if_ids_expire(struct sweep *s, struct mqtt_js_response *answer)
 {
     const struct mqtt_request q = {.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_qos2in")};
     s->ids_end = answer->newest;
@@ -187,7 +187,7 @@ static bool on_message_id_range_reply(struct sweep *s, struct mqtt_js_response *
            send_step(s, q, on_staging_stream_info_reply);
 }
 
-void mqtt_mark_interrupted_qos2_releases(struct mqtt_account *a, struct net_loop *l)
+void mqtt_save_ids_of_unfinished_pubrels(struct mqtt_account *a, struct net_loop *l)
 {
     const bool is_due = l->now >= a->marking.next_at && (!a->host->alone || a->had_staged || a->stages);
     if (!is_due || !mqtt_link_is_known(a))
@@ -195,6 +195,6 @@ void mqtt_mark_interrupted_qos2_releases(struct mqtt_account *a, struct net_loop
     struct sweep *s = must_malloc(sizeof *s);
     *s = (struct sweep){.account = a, .loop = l};
     a->marking.next_at = INT64_MAX;
-    if (!ask_leader_if_id_is_stored(s, SLICE_EMPTY, on_message_id_range_reply))
+    if (!ask_leader_if_id_is_stored(s, SLICE_EMPTY, scan_staged_msgs_if_ids_expire))
         end_qos2_release_sweep(s);
 }

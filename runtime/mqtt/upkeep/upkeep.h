@@ -41,7 +41,8 @@ void mqtt_sweep_orphans(struct mqtt_account *a, struct net_loop *l);
 
 /* ---- releases.c ---- */
 
-/* [first loop] Starts to mark the interrupted releases of QoS 2 messages, if that is due. */
-void mqtt_mark_interrupted_qos2_releases(struct mqtt_account *a, struct net_loop *l);
+/* [first loop] Starts a sweep, if one is due, for QoS 2 messages that are in $MQTT_msgs but still staged. It
+ * saves their IDs in $MQTT_qos2in, so that a repeated PUBREL is still detected. */
+void mqtt_save_ids_of_unfinished_pubrels(struct mqtt_account *a, struct net_loop *l);
 
 #endif

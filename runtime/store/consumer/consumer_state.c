@@ -214,9 +214,8 @@ void consumer_state_track_again(struct consumer_state *s, const struct consumer_
     }
 }
 
-/* `dseq` only serves to tell a repeated ack from a wrong one. With ack policy all, older servers raised the
- * ack floor to a redelivery's consumer sequence, so the floor may lie above messages that are still pending.
- */
+/* If the message is not pending, `dseq` distinguishes a repeated ack from an invalid one. A message below the
+ * ack floor may still be pending, because with AckAll older servers raised the floor too far. */
 enum store_rc consumer_state_acked(struct consumer_state *s, const struct consumer_policy *p, uint64_t dseq,
                                    uint64_t sseq)
 {
@@ -312,7 +311,8 @@ bool consumer_state_reconcile(struct consumer_state *s, uint64_t last)
         passed->a = last + 1;
         bound_moved = true;
     }
-    /* A new message may reuse a lost message's sequence. Its ack must not delete the old dead letter. */
+    /* The stream has lost the messages after `last`, so unlink them from their dead letters. A new message
+     * may reuse such a sequence, and its ack must not delete the old dead letter. */
     for (const struct seqmap_entry *e;
          (e = seqmap_after(remarks_of(&s->remarks, REMARK_KEPT), last)) != NULL;)
         (void)remarks_set(&s->remarks, &(struct remark){.kind = REMARK_KEPT, .key = e->key});

@@ -128,7 +128,7 @@ struct consumer_tracked {
 };
 
 struct consumer_tracked consumer_state_tracked(const struct consumer_state *, uint64_t sseq);
-/* Makes a dropped message pending again, and lowers the ack floor below it. */
+/* Undoes consumer_state_forget: makes the message pending again, and lowers the ack floor below it. */
 void consumer_state_track_again(struct consumer_state *, const struct consumer_tracked *);
 
 /* Why an update was refused, in the Go server's words; NULL when it is in order. With `age` an older state is

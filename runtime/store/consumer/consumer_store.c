@@ -728,9 +728,9 @@ enum store_rc consumer_store_write_meta(struct consumer_store *c, slice meta, in
 
 /* ---- durability ---- */
 
-/* Returns the delay until the next flush of unsaved changes. If the write in flight has all changes, the
- * delay grows with that write's duration, so that thousands of consumers do not poll a slow disk. */
-static int64_t flush_delay(const struct consumer_store *c)
+/* Returns the delay until the next flush. If the write in flight covers all changes, the delay grows with the
+ * time that it has taken so far, so that thousands of consumers do not poll a slow disk. */
+static int64_t delay_until_next_flush(const struct consumer_store *c)
 {
     const int64_t waited =
         c->out != NULL && c->out->mark == c->written && c->out->began > 0 ? c->now - c->out->began : 0;
@@ -751,7 +751,7 @@ enum store_rc consumer_store_flush(struct consumer_store *c, int64_t now, int64_
     if (rc == STORE_OK)
         rc = take_failure(c);
     if (due != NULL && !consumer_store_is_saved(c)) /* The write may fail. */
-        *due = now + flush_delay(c);
+        *due = now + delay_until_next_flush(c);
     else if (due != NULL)
         *due = syncs_later && c->log_since != STORE_TIME_NONE ? checkpoint_time(c) : STORE_TIME_NONE;
     return rc;

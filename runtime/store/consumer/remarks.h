@@ -20,8 +20,8 @@ enum remark_kind {
     /* The key of these kinds is the sequence of a pending message. The remark ends when the message is no
      * longer pending. */
     REMARK_QUEUED = 1, /* The message is due for redelivery. a: its position among such messages. */
-    /* A NAK or a backoff has delayed the message. a: when, in seconds of the Unix epoch, or 1 if that is
-     * unknown. b: the ack wait that its delivery time assumes. */
+    /* A NAK or a backoff has delayed the redelivery. Field `a` is when, in Unix seconds, or 1 if unknown.
+     * Field `b` is the AckWait from which the delivery time in the consumer's state was computed. */
     REMARK_DELAYED,
     REMARK_REASON, /* text: the reason that a client gave for terminating the message. */
     /* The message was redriven. a: the next consumer sequence at that time. b: the time of the redrive. */
@@ -30,10 +30,9 @@ enum remark_kind {
     /* key: a redriven message. a: the sequence of its dead letter, which is kept for now. b: the hash of the
      * dead letter's ID. */
     REMARK_KEPT,
-    REMARK_SPENT, /* key: a dead letter to delete. a: the original's sequence. b: the hash of the letter's ID.
-                   */
-    /* text: the stream (key 1) and the domain (key 2) that hold the dead letters of REMARK_KEPT and
-     * REMARK_SPENT, and the secret that signs dead letters (key 3). */
+    REMARK_SPENT, /* key: a dead letter due for deletion. a: the original's sequence. b: its ID's hash. */
+    /* Three remarks with a text. Keys 1 and 2 name the stream and the domain that hold the dead letters of
+     * REMARK_KEPT and REMARK_SPENT. Key 3 has the secret that signs dead letters. */
     REMARK_LETTERS,
     REMARK_PASSED, /* a: no message before this sequence is left to deliver, even with other filters */
     /* a: a reset has moved the consumer to this sequence, beyond the stream's end. b: not 0 while the sweep
@@ -49,16 +48,16 @@ enum remark_kind {
     REMARK_RULES, /* a: consumer_config_rules_digest of the last leader of a replicated consumer */
     /* key: a message that was acknowledged while no ack was expected for it. b: its timestamp. */
     REMARK_LATE_ACK,
-    /* key: a pending message. Its last allowed delivery is recorded, but may not have been sent. The remark
-     * ends when the message is no longer pending. */
+    /* The remark's key is the sequence of a pending message whose last allowed delivery is recorded, but may
+     * not have been sent. The remark is removed when the message is no longer pending. */
     REMARK_UNSENT,
-    /* key: a pending message that left the stream while a client was processing it. The remark ends with it.
-     */
+    /* key: a message that left the stream while a client was processing it. The remark is removed when the
+     * message is no longer pending. */
     REMARK_GONE,
-    /* key: a delivered message; the remark ends with it. a: its ordering key plus 1. b: the seed of the
-     * ordering key's hash. */
+    /* The remark's key is a delivered message's sequence. Field `a` is the hash of its ordering key plus 1,
+     * and `b` the seed of that hash. The remark is removed when the message is no longer pending. */
     REMARK_KEY,
-    REMARK_LOST, /* The earlier state is lost, so the consumer delivers nothing until it is reset. */
+    REMARK_LOST, /* The consumer has lost its state, and delivers nothing until it is reset. */
     REMARK_KINDS
 };
 

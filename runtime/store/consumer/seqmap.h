@@ -33,7 +33,7 @@ struct seqmap_entry *seqmap_after(const struct seqmap *, uint64_t key);
 /* Returns the `count` entries of leaf `index`, which is below leaf_count. The leaves in turn give all entries
  * by rising key, without a search or a copy. */
 const struct seqmap_entry *seqmap_leaf_entries(const struct seqmap *, size_t index, size_t *count);
-/* The entry of the key, made (with zero values) when absent. */
+/* Returns the key's entry. A missing entry is created with zero values. */
 struct seqmap_entry *seqmap_put(struct seqmap *, uint64_t key);
 bool seqmap_remove(struct seqmap *, uint64_t key);
 /* Drop every key in lo..hi. These three cost what they remove. */

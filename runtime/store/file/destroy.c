@@ -26,7 +26,7 @@ static bool hide_directory(struct file_store *fs)
     free(fs->dir);
     free(fs->msgs);
     fs->dir = must_strdup(hidden);
-    fs->msgs = must_printf("%s/msgs", hidden);
+    fs->msgs = must_asprintf("%s/msgs", hidden);
     /* If a crash brings the old name back, the directory has no meta.inf. */
     (void)disk_sync_dir(fs->host.disk, above);
     return true;
@@ -38,7 +38,7 @@ static enum store_rc make_deletion_durable(struct file_store *fs)
 {
     char path[DISK_PATH_MAX];
     fs_abandon_meta(fs);
-    (void)fs_wait_idle(fs); /* Only the end of the jobs matters here, and not their result. */
+    (void)fs_wait_idle(fs); /* The pool jobs must have ended, but their errors do not matter. */
     (void)fs_settle(fs);    /* A failure is harmless, because the directory is deleted. */
     (void)storage_settle_edits(fs->host.port, fs->dir);
     fs_report(fs, -(int64_t)fs->msg_count, -(int64_t)fs->byte_count, 0, SLICE_EMPTY);
@@ -134,7 +134,7 @@ enum store_rc store_destroy_later(struct store *s)
 
 static enum store_rc remove_by_journal(struct file_store *fs, struct removal_job *r)
 {
-    (void)fs_wait_idle(fs); /* Only the end of the jobs matters here, and not their result. */
+    (void)fs_wait_idle(fs); /* The pool jobs must have ended, but their errors do not matter. */
     close_for_removal(fs);
     enum store_rc rc = files_rc(storage_run_job(fs->host.port, &r->job));
     storage_edits_free(&r->job.edits);

@@ -14,7 +14,7 @@
 #include <stdio.h>
 
 #define CREATION_BYTES (32u << 10) /* the disk space for a new store's files and journal pages */
-/* A stop keeps up to this much preallocated space, because releasing it costs more than writing index.db. */
+/* A stop leaves up to this many preallocated bytes in the last block, because truncating it is slow. */
 #define RESERVE_KEPT (16u << 10)
 #define INDEX_LONG   (512u << 10)
 #define SUMMARY_MIN  (64u << 10) /* A smaller block is read as quickly as a summary. */
@@ -58,8 +58,8 @@ enum store_rc store_write_meta_later(struct store *s, slice meta)
     return files_rc(storage_edit_later(fs->host.port, fs->dir, &edits));
 }
 
-/* Reads meta.inf. The caller frees *m in any case. */
-static enum store_rc read_mark(struct file_store *fs, struct meta_file *m, bool *is_marked)
+/* Reads meta.inf, and whether it has the tier flag (a trailing space). The caller frees *m in any case. */
+static enum store_rc read_tier_flag(struct file_store *fs, struct meta_file *m, bool *is_marked)
 {
     enum meta_fault fault = meta_read(fs->host.disk, fs->dir, &fs->hash, true, &fs->keys, fs_name(fs), m);
     *is_marked = fault == META_GOOD && m->json.len > 0 && m->json.ptr[m->json.len - 1] == ' ';
@@ -70,7 +70,7 @@ enum store_rc store_meta_has_tier_flag(struct store *s, bool *is_marked)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     SCOPED_META m = {};
-    return read_mark(fs_of(s), &m, is_marked);
+    return read_tier_flag(fs_of(s), &m, is_marked);
 }
 
 enum store_rc store_set_tier_flag_in_meta(struct store *s)
@@ -81,7 +81,7 @@ enum store_rc store_set_tier_flag_in_meta(struct store *s)
     bool is_marked;
     if (fs->closed)
         return STORE_CLOSED;
-    enum store_rc rc = read_mark(fs, &m, &is_marked);
+    enum store_rc rc = read_tier_flag(fs, &m, &is_marked);
     if (rc == STORE_OK && !is_marked) {
         buf_u8(&m.json, ' ');
         rc = m.json.failed ? STORE_NO_MEMORY : fs_write_meta(fs, buf_view(&m.json));
@@ -257,7 +257,8 @@ static enum store_rc create_files(struct file_store *fs, slice meta)
     if (fs->encrypted &&
         !keyring_make(&fs->keys, fs_name(fs), fs->host.random, fs->host.random_ctx, &fs->meta_key, key))
         return STORE_NO_MEMORY;
-    /* Check the space first: a disk that fills up midway may have no room for the undo. Replicas retry. */
+    /* A full disk may be unable to undo a partial creation, so check the space first. A replica need not undo
+     * one, because it repeats the creation until that succeeds. */
     struct storage *storage = storage_of(fs->host.port);
     storage_check_space(storage);
     if (!fs->repair.has_peers && !storage_can_spare(storage, CREATION_BYTES))
@@ -459,11 +460,11 @@ enum store_rc file_store_open(const struct file_store_options *o, struct store *
     enum store_rc rc = open_all(fs, o);
     if (rc != STORE_OK) {
         if (fs->blocks != NULL)
-            (void)fs_wait_idle(fs); /* Only the end of the jobs matters here, and not their result. */
+            (void)fs_wait_idle(fs); /* The jobs must have ended, but their errors do not matter. */
         fs_free(fs);
         return rc;
     }
-    fs->index_stale = true; /* fs_encode_index finds out whether the file is current. */
+    fs->index_stale = true; /* fs_encode_index checks later whether index.db really needs rewriting. */
     *out = &fs->base;
     return STORE_OK;
 }
@@ -472,15 +473,16 @@ static enum store_rc fs_close(struct store *s, int64_t)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     struct file_store *fs = fs_of(s);
-    /* Unless the server stops, settle the store's journal entries too, since a reopening would not read them.
+    /* The journal is replayed only when the server starts, and not when this store is reopened. So unless the
+     * server is stopping, the files must be complete without it: sync them, and cancel their journal entries.
      */
-    enum store_rc rc = fs->failed != STORE_OK                   ? fs->failed
-                       : fs_may_defer_fsyncs_to_server_stop(fs) ? fs_sync_now(s)
-                                                                : fs_settle(fs);
+    enum store_rc rc = fs->failed != STORE_OK          ? fs->failed
+                       : fs_may_defer_final_fsyncs(fs) ? fs_sync_now(s)
+                                                       : fs_settle(fs);
     notes_sync_later(fs);
-    /* Releasing the preallocated space changes the block's mtime, which must not exceed index.db's. */
+    /* Release the preallocated space first, because the block's mtime must not be later than index.db's. */
     struct block *b = last_block(fs);
-    const uint64_t kept = fs_may_defer_fsyncs_to_server_stop(fs) ? RESERVE_KEPT : 0;
+    const uint64_t kept = fs_may_defer_final_fsyncs(fs) ? RESERVE_KEPT : 0;
     if (rc == STORE_OK && b->file != NULL && b->reserved > b->raw + kept)
         storage_file_truncate(b->file, b->raw);
     if (rc == STORE_OK)

@@ -182,7 +182,7 @@ static enum store_rc sync_by_timer(struct file_store *fs, int64_t now)
     if (fs->sync != STORE_SYNC_INTERVAL || now < fs->sync_due)
         return STORE_OK;
     int64_t interval = fs->sync_interval > 0 ? fs->sync_interval : STORE_SYNC_INTERVAL_NS;
-    /* The first sync comes between half an interval and one, so that streams do not all sync at once. */
+    /* Delay the first sync by a random 50 to 100% of the interval, so streams do not all sync at once. */
     if (fs->sync_due == 0) {
         uint32_t chance;
         fs->host.random(fs->host.random_ctx, &chance, sizeof chance);
@@ -279,8 +279,8 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
     return rc != STORE_OK ? rc : recorded;
 }
 
-/* Returns true if fs_maintain may have such work. Any block besides the last counts as possible work. */
-static bool has_work_without_deadline(struct file_store *fs)
+/* Returns true if fs_maintain may have work that has no deadline. Any store with several blocks counts. */
+static bool may_have_unscheduled_work(struct file_store *fs)
 {
     struct store_status status;
     fs_status(&fs->base, &status);
@@ -297,7 +297,7 @@ int64_t store_maintenance_due(struct store *s, int64_t now)
     if (s->kind != STORE_FILE)
         return STORE_TIME_NONE;
     struct file_store *fs = fs_of(store_local(s));
-    if (fs->closed || has_work_without_deadline(fs))
+    if (fs->closed || may_have_unscheduled_work(fs))
         return now;
     const struct block *b = last_block(fs);
     int64_t due = fs->index_stale ? fs->index_due : INT64_MAX;

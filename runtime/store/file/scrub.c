@@ -60,7 +60,7 @@ static struct block *block_of_scrub(const struct scrub *s)
 static bool found_all_live_messages(const struct scrub *s, const struct block *b)
 {
     uint64_t first, last;
-    for (uint64_t from = b->first; block_live_range(b, from, &first, &last) && first <= s->through;
+    for (uint64_t from = b->first; block_find_live_range(b, from, &first, &last) && first <= s->through;
          from = last + 1) {
         if (seqset_next_gap(&s->found, first) <= (last < s->through ? last : s->through))
             return false;

@@ -113,7 +113,7 @@ bool record_headers_end_elsewhere(slice hdr, slice data)
     return at < hdr.len + data.len;
 }
 
-slice record_missing_header_terminator(slice hdr)
+slice record_bytes_to_terminate_headers(slice hdr)
 {
     bool ends_line = hdr.len >= 2 && slice_eq_str(slice_from(hdr, hdr.len - 2), "\r\n");
     return slice_str(ends_line ? "\r\n" : "\r\n\r\n");

@@ -69,7 +69,7 @@ enum record_fault record_decode(uint8_t *p, size_t left, const struct hash_key *
 /* Returns whether the headers lack their final empty line, although they or the body contain one. No checksum
  * covers the header length, so record_decode takes that for damage, and such a message must not be stored. */
 bool record_headers_end_elsewhere(slice hdr, slice data);
-slice record_missing_header_terminator(slice hdr);
+slice record_bytes_to_terminate_headers(slice hdr);
 
 /* The lengths of the record at p agree with each other and with what is left. */
 static inline enum record_fault record_check_lengths(const uint8_t *p, size_t left)

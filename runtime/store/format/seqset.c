@@ -50,7 +50,6 @@ static void make_room(struct seqset *s)
     ARRAY_MUST_RESERVE(s->nodes, s->node_cap, s->node_count + 1, 4);
 }
 
-/* Returns the node that covers seq, and creates it if it is missing. */
 static struct seqset_node *find_or_make(struct seqset *s, uint64_t seq)
 {
     uint64_t base = base_of(seq);

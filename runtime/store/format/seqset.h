@@ -20,7 +20,7 @@ struct seqset {
 void seqset_free(struct seqset *);  /* leaves an empty set */
 void seqset_clear(struct seqset *); /* the same */
 
-/* A sequence may be in the set already. A range is empty if first > last. */
+/* Inserting a sequence that is in the set already has no effect, nor has a range with first > last. */
 void seqset_insert(struct seqset *, uint64_t seq);
 void seqset_insert_range(struct seqset *, uint64_t first, uint64_t last);
 /* true when it was there. */

@@ -1,7 +1,7 @@
-/* stream_state.h: the replicated state of a stream: body of its raft snapshots (spec/storage.md section 17).
+/* stream_state.h: a stream's state as encoded in its Raft snapshots (spec/storage.md section 17).
  *
- * Head, then for each deleted range a block: a range (first, count) or a sequence set. Version 1 is written,
- * 1 and 2 are read (the sources that version 2 carries are handed to a callback). */
+ * A head is followed by delete blocks, each a range (first, count) or a sequence set. Version 1 is written.
+ * Versions 1 and 2 are read, and the stream sources in version 2 are passed to a callback. */
 #ifndef STORE_FORMAT_STREAM_STATE_H
 #define STORE_FORMAT_STREAM_STATE_H
 

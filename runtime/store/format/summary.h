@@ -83,7 +83,7 @@ struct summary_notes {
     uint64_t previous; /* 0, or the sequence of an earlier message with the subject */
 };
 
-/* `seed` keys a hash table, and does not affect the result. */
+/* `seed` seeds the builder's hash table, and does not affect the summary. */
 struct summary_builder *summary_builder_new(uint64_t seed);
 void summary_builder_free(struct summary_builder *);
 /* Returns the builder's memory, which is about 16 bytes for each message, and its subjects. */

@@ -28,8 +28,8 @@ struct mem_pages {
     size_t hint; /* index from head of the page found last */
 };
 
-/* Make sure that a message can be put at a sequence above all others. An empty page
- * may stay behind, which the next put uses or pages_drop_spare frees. */
+/* Makes room for a message at `seq`, which is above all others. This may add an empty page, which the next
+ * pages_put uses or pages_drop_spare frees. */
 void pages_reserve(struct mem_pages *p, uint64_t seq);
 void pages_drop_spare(struct mem_pages *p);
 void pages_put(struct mem_pages *p, uint64_t seq, struct mem_msg *m); /* reserved */

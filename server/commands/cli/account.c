@@ -138,7 +138,7 @@ static void run_account_backup(void)
             print_step(++step, all, s, SLICE_LIT("was deleted meanwhile"));
             continue;
         }
-        /* A mirror needs no backup lease, so the leases are taken at the first other stream. */
+        /* A mirror needs no backup lease, so take the leases only when the first non-mirror is saved. */
         if (!has_leases && json_get(s->config, "mirror").len == 0) {
             unleased = account_leases_take(all);
             has_leases = true;
@@ -157,7 +157,7 @@ static void run_account_backup(void)
     if (saved == 0)
         cli_fail(CLI_NOT_FOUND, "the account has no streams to back up");
     account_files_commit(operand(0), all, began);
-    account_leases_warn_of_missing_lease(unleased);
+    account_leases_warn_if_missing(unleased);
     output_line("Backed up %zu streams to %s", saved, operand(0));
 }
 
@@ -200,11 +200,11 @@ static void find_existing(struct account_streams all)
         if (s == NULL)
             continue;
         slice reply = api_try_through_outage(cli_format("STREAM.INFO.%s", s->name), SLICE_EMPTY);
-        /* If a single server could not recover the stream, a restore sets its files aside. */
+        /* A stream that a standalone server could not recover counts as absent: a restore moves it away. */
         bool has_failed = api_error(reply) == API_STREAM_OFFLINE_REASON && failed_streams().len > 0;
         s->info = api_error(reply) == API_STREAM_NOT_FOUND || has_failed ? SLICE_EMPTY : reply;
         if (api_error(s->info) == API_STREAM_OFFLINE_REASON &&
-            replaced_are_kept()) /* Such a stream can be neither compared nor saved. */
+            replaced_are_kept()) /* An offline stream cannot be backed up before it is replaced. */
             api_check(s->info, cli_format("nothing was restored, because stream %s exists", s->name));
         s->backup.sought = (uint64_t)json_get_int(s->info, "state.first_seq");
     }
@@ -247,10 +247,10 @@ static void delete_unused(struct account_streams all)
     }
 }
 
-/* Returns whether an earlier attempt has created the existing stream from this backup. Such a stream is newer
- * than the backup and its messages, and has no older ones besides them. It may have taken and removed
- * messages since. */
-static bool is_restored(const struct account_stream *s)
+/* Returns whether an earlier restore of this backup has created the existing stream. Such a stream was
+ * created after the backup, and any of its messages that predate its creation come from the backup. It may
+ * have stored and removed messages since. */
+static bool is_already_restored(const struct account_stream *s)
 {
     const struct stream_backup *b = &s->backup;
     slice state = json_get(s->info, "state");
@@ -268,7 +268,7 @@ static bool is_restored(const struct account_stream *s)
     return matches && backup_missing_consumer(b, b->name).len == 0;
 }
 
-static bool may_missing_messages_have_expired(const struct account_stream *s)
+static bool may_have_expired_messages(const struct account_stream *s)
 {
     int64_t age = json_get_int(s->config, "max_age");
     return json_get_bool(s->config, "allow_msg_ttl") ||
@@ -276,11 +276,10 @@ static bool may_missing_messages_have_expired(const struct account_stream *s)
             json_get_time(s->info, "ts") - s->backup.time_before >= age);
 }
 
-/* Fails if a stream of the backup exists, unless an earlier attempt has restored it. It also fails if such a
- * restored stream has lost messages since, because the user may want those back. Two losses are accepted:
- * messages that a restored mirror or source has taken from a queue, and expired messages if the earlier
- * attempt is unfinished. */
-static void refuse_existing(struct account_streams all)
+/* Fails if a stream of the backup exists, unless an earlier attempt has restored it with all its messages. A
+ * work queue or interest stream may lack messages if a restored mirror or source consumes it. So may a stream
+ * whose messages may have expired, if the earlier attempt is unfinished. */
+static void refuse_existing_streams(struct account_streams all)
 {
     bool unfinished = false;
     for (size_t i = 0; i < all.count; i++)
@@ -288,9 +287,9 @@ static void refuse_existing(struct account_streams all)
     struct json_list names = json_list_new();
     for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
         bool has_fewer = json_get_int(s->info, "state.messages") < s->backup.totals.messages &&
-                         !account_queue_has_mirror_or_source(all, s);
+                         !account_is_drained_by_other_stream(all, s);
         if (s->info.len > 0 && !is_unused_by_mqtt(s) &&
-            (!is_restored(s) || (has_fewer && !(unfinished && may_missing_messages_have_expired(s)))))
+            (!is_already_restored(s) || (has_fewer && !(unfinished && may_have_expired_messages(s)))))
             json_list_add(&names, json_of_text(s->backup.name));
     }
     if (names.count > 0)
@@ -318,8 +317,8 @@ static void check_skipped(const char *directory, struct account_streams all)
     }
 }
 
-/* Fails if --replace would put the streams of another account in place of existing ones. A backup of the
- * `nats` tool or of release 0.6.0 does not name its account. */
+/* Fails if --replace would overwrite existing streams with another account's backup. Backups made by the
+ * `nats` tool or by release 0.6.0 do not name their account, and so pass. */
 static void refuse_replace_from_other_account(struct account_streams all)
 {
     slice theirs = json_get_text(all.items->record, "account"), own = account_files_target_account_name();
@@ -377,9 +376,9 @@ static void run_account_restore(void)
     bool deleted = flag_on("replace") && account_delete_existing(all, operand(0));
     for (size_t i = 0; deleted && i < all.count; i++)
         all.items[i].backup.room_expected_until = cli_now() + BACKUP_USAGE_DELAY;
-    refuse_existing(all);
+    refuse_existing_streams(all);
     delete_unused(all);
-    refuse_existing(all);
+    refuse_existing_streams(all);
     account_order_restore(all);
     for (const struct account_stream *s; (s = account_order_next(all)) != NULL;) {
         struct arena *outer = cli_scope_begin();

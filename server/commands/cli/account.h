@@ -51,7 +51,7 @@ bool account_skips(slice name);
  *
  * The `nats` tool takes every entry of the directory for a stream's backup. So there is no manifest. Instead
  * each stream has a *record* with the backup's time and account, the checksums of its files, and the name of
- * the next stream in a ring. */
+ * the next stream. These names form a ring, which reveals a missing stream. */
 
 /* Fails if the directory is an account's backup or one of its streams, or would be created in one. */
 void account_files_refuse_inside(const char *directory);
@@ -62,7 +62,7 @@ const char *account_files_begin(const char *directory);
  * leaves one of the two whole. A stream that the new one lacks or does not continue is kept in another
  * directory, with a warning. `began` is a time as JSON. */
 void account_files_commit(const char *directory, struct account_streams, slice began);
-/* Returns the name of the account that the command reaches, as a record has it, or an empty slice. */
+/* Returns the name of the account that the command acts on, as stored in backups, or an empty slice. */
 slice account_files_target_account_name(void);
 /* Removes a backup that this process has begun, with its directory. */
 void account_files_remove(const char *directory);
@@ -84,18 +84,18 @@ bool account_delete_existing(struct account_streams, const char *directory);
 
 /* Records that `dead` takes dead letters of `origin`. */
 void account_redrives_watch(struct account_stream *origin, struct account_stream *dead);
-/* Call account_redrives_before before a stream's lease and backup, and the next function after the backup.
- * That one fails if the backup may lack a redriven message. */
+/* Call these before and after a stream is leased and saved. The first records how many dead letters were
+ * removed so far. The second fails if the backup may lack a message that was redriven meanwhile. */
 void account_redrives_before(struct account_stream *);
 void account_redrives_after(struct account_streams, const struct account_stream *);
 
 /* ==== account_leases.c */
 
-/* Takes a backup lease on each stream that is not `taken`, if the server supports that. Returns NULL, or a
- * stream that gets no lease although its messages can move to another stream. */
+/* Takes a backup lease on each stream whose backup has not begun, if the server supports leases. Returns
+ * NULL, or a stream that got no lease although its consumers may remove messages during the backup. */
 const struct account_stream *account_leases_take(struct account_streams);
-/* Does nothing for NULL. */
-void account_leases_warn_of_missing_lease(const struct account_stream *unleased);
+/* Warns that the backup may lack messages, unless `unleased`, the result of account_leases_take, is NULL. */
+void account_leases_warn_if_missing(const struct account_stream *unleased);
 /* Call this once the stream is saved. Fails if the lease has lapsed and the backup may lack a message. */
 void account_leases_release(struct account_streams, const struct account_stream *);
 
@@ -105,9 +105,9 @@ void account_leases_release(struct account_streams, const struct account_stream 
  * account_order_backup also needs its `info`. */
 void account_order_backup(struct account_streams);
 void account_order_restore(struct account_streams);
-/* Returns whether the stream is a queue that a stream of the backup mirrors or sources. The latter must exist
- * on the server. */
-bool account_queue_has_mirror_or_source(struct account_streams, const struct account_stream *);
+/* Returns whether the stream is a work queue or interest stream, and another stream of the backup mirrors or
+ * sources it. That other stream counts only if it exists on the server. */
+bool account_is_drained_by_other_stream(struct account_streams, const struct account_stream *);
 /* Marks the next stream in the order as taken and returns it, or NULL after the last. In a backup it may wait
  * for a mirror. */
 struct account_stream *account_order_next(struct account_streams);

@@ -190,7 +190,8 @@ const char *account_files_begin(const char *directory)
     return writing;
 }
 
-/* An API prefix without a domain leads through an import, so the account is then not the user's own. */
+/* Returns the connection's account name. An API prefix outside "$JS." leads to another account through an
+ * import, so the result is then "ACCOUNT:PREFIX". */
 slice account_files_target_account_name(void)
 {
     slice account = connection_account(), prefix = slice_str(settings_get()->api_prefix);

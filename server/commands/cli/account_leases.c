@@ -1,4 +1,5 @@
-/* Backup leases keep messages that move between streams in the backup (jetstream/node/backup/lease.h). */
+/* Takes and releases a lease on each stream during an account's backup, so that the backup misses no job that
+ * workers move between streams meanwhile (jetstream/node/backup/lease.h). */
 #include "server/commands/cli/account.h"
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/arguments.h"
@@ -6,23 +7,25 @@
 
 #define RENEW_INTERVAL NS_PER_SECOND
 
-/* A server without leases either refuses the unknown JSON member, or reports a missing deliver subject. */
+/* A server without leases answers a lease request with API_INVALID_JSON or API_BAD_DELIVER_SUBJECT. */
 enum { API_BAD_DELIVER_SUBJECT = 10015, LEASE_ID_LEN = 22 };
 
-static slice request(const struct account_stream *s, const char *member, slice id, bool has_consumers)
+static slice send_lease_request(const struct account_stream *s, const char *member, slice id,
+                                bool has_consumers)
 {
     slice body = json_set(SLICE_LIT("{}"), member, json_of_text(id));
     return api_try(cli_format("STREAM.SNAPSHOT.%s", s->name),
                    json_set(body, "no_consumers", has_consumers ? SLICE_EMPTY : SLICE_LIT("true")));
 }
 
-/* MQTT's streams need no lease: sessions are saved before their messages, and no messages move there. */
+/* MQTT streams need no lease. The backup saves the session streams before $MQTT_msgs (account_order.c), and
+ * no worker moves messages between them. */
 static bool is_mqtt_stream(const struct account_stream *s)
 {
     return slice_starts(slice_str(s->name), SLICE_LIT("$MQTT_"));
 }
 
-static bool may_messages_move_elsewhere(slice info)
+static bool may_be_consumed_during_backup(slice info)
 {
     return json_get_int(info, "state.consumer_count") > 0 ||
            !slice_eq_str(json_get_text(info, "config.retention"), "limits");
@@ -39,23 +42,24 @@ const struct account_stream *account_leases_take(struct account_streams all)
         if (is_wanted && is_offered) {
             account_redrives_before(s);
             struct arena *outer = cli_scope_begin();
-            int64_t error = api_error(request(s, "midge_lease", id, flag_number("consumers", 1) != 0));
+            int64_t error =
+                api_error(send_lease_request(s, "midge_lease", id, flag_number("consumers", 1) != 0));
             cli_scope_end(outer);
             is_offered = error != API_INVALID_JSON && error != API_BAD_DELIVER_SUBJECT;
         }
-        /* After any other error the lease counts as taken, and its release fails as if it had lapsed. */
+        /* After any other error the lease counts as taken, and account_leases_release reports the failure. */
         if (is_wanted && is_offered) {
             s->lease = id;
             connection_publish_periodically(cli_format("$JS.SNAPSHOT.ACK.lease.%.*s", CLI_S(id)),
                                             RENEW_INTERVAL);
-        } else if (unleased == NULL && may_messages_move_elsewhere(s->info)) {
+        } else if (unleased == NULL && may_be_consumed_during_backup(s->info)) {
             unleased = s;
         }
     }
     return unleased;
 }
 
-void account_leases_warn_of_missing_lease(const struct account_stream *unleased)
+void account_leases_warn_if_missing(const struct account_stream *unleased)
 {
     if (unleased != NULL)
         cli_note("warning: %s, so the backup can lack jobs that workers have moved meanwhile from a stream "
@@ -64,7 +68,7 @@ void account_leases_warn_of_missing_lease(const struct account_stream *unleased)
                  unleased->name);
 }
 
-/* Returns a stream that has been saved, and has since stored a client's message, or NULL. */
+/* Returns a saved stream other than `but` that has stored a published message since its backup, or NULL. */
 static const struct account_stream *find_stream_written_since_backup(struct account_streams all,
                                                                      const struct account_stream *but)
 {
@@ -78,11 +82,11 @@ static const struct account_stream *find_stream_written_since_backup(struct acco
 
 void account_leases_release(struct account_streams all, const struct account_stream *s)
 {
-    if (s->lease.len == 0 || api_error(request(s, "midge_release", s->lease, false)) == 0)
+    if (s->lease.len == 0 || api_error(send_lease_request(s, "midge_release", s->lease, false)) == 0)
         return;
     slice info = api_stream_info(s->name);
     const struct account_stream *grown =
-        info.len > 0 && may_messages_move_elsewhere(info) ? find_stream_written_since_backup(all, s) : NULL;
+        info.len > 0 && may_be_consumed_during_backup(info) ? find_stream_written_since_backup(all, s) : NULL;
     if (grown != NULL)
         cli_fail(
             CLI_FAILED,

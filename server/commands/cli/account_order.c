@@ -76,8 +76,9 @@ static unsigned backup_rank(const struct account_stream *s)
     return keeps_messages(s);
 }
 
-/* Of two queues, the one with tighter limits is saved first, because the first saved needs no lease. */
-static int64_t limit_tightness_of(const struct account_stream *s)
+/* Ranks a work queue or interest stream higher, the tighter its limits are. The highest is saved first,
+ * because the first stream needs no lease, which keeps acked messages and could make it hit a limit. */
+static int64_t rank_by_limits(const struct account_stream *s)
 {
     if (json_get_int(s->config, "max_msgs_per_subject") > 0)
         return 3;
@@ -111,7 +112,7 @@ void account_order_backup(struct account_streams all)
 {
     for (struct account_stream *s = all.items; s < all.items + all.count; s++) {
         s->rank = backup_rank(s);
-        s->size = !keeps_messages(s) * limit_tightness_of(s);
+        s->size = !keeps_messages(s) * rank_by_limits(s);
         for (struct json_walk w = json_walk_of(origins_of(s)); json_next(&w);) {
             struct account_stream *origin = find_origin(all, w.value);
             if (origin != NULL && keeps_messages(origin))
@@ -169,7 +170,7 @@ static bool yields_to_mirrors(struct account_stream *origin)
 
 /* ---- restores ---- */
 
-bool account_queue_has_mirror_or_source(struct account_streams all, const struct account_stream *origin)
+bool account_is_drained_by_other_stream(struct account_streams all, const struct account_stream *origin)
 {
     if (keeps_messages(origin))
         return false;

@@ -36,7 +36,7 @@ static slice consumers_of(const struct account_stream *s)
 
 void account_redrives_before(struct account_stream *s)
 {
-    if (s->lease.len > 0) /* With a lease, the backup has the consumers' state from the lease's start. */
+    if (s->lease.len > 0) /* A backup lease has fixed the consumers' state, so a later redrive is harmless. */
         return;
     for (struct letter_route *r = s->routes; r != NULL; r = r->next)
         r->removed = removed_from(r->dead);

@@ -10,7 +10,7 @@
 
 #include <midge/headers.h>
 
-/* An adopted entry has its original's sequence in this header, unlike a client's write. */
+/* A republished entry has its original's sequence in this header. A client's write lacks the header. */
 #define ADOPTED_HEADER "Midge-Adopted"
 
 enum { BATCH = 256 };
@@ -31,7 +31,8 @@ static void print_resume_advice_after_signal(void)
         cli_note("%s", advice);
 }
 
-/* Returns the header lines to republish. The server's own headers are left out, or they would act again. */
+/* Returns the header lines to republish. Nats-* and Midge-* headers would act again, so they are dropped,
+ * except an allowed Nats-TTL. A marker that the server has written becomes a KV purge. */
 static slice headers_to_republish(const struct adoption *a, slice headers)
 {
     struct codec_out out = cli_buffer();
@@ -50,14 +51,14 @@ static slice headers_to_republish(const struct adoption *a, slice headers)
     return codec_out_slice(&out);
 }
 
-static slice get(const struct adoption *a, slice request)
+static slice get_bucket_message(const struct adoption *a, slice request)
 {
     const slice reply = api_try(cli_format("STREAM.MSG.GET.%s", a->stream), request);
     return api_error(reply) == API_NO_MESSAGE ? SLICE_EMPTY : json_get(api_check(reply, a->what), "message");
 }
 
-/* Publishes the entry on the subject, unless a client has written that key or the entry is there already. */
-static void write_entry(struct adoption *a, slice entry, slice subject)
+/* Publishes the entry, unless a client has written its key or an earlier attempt has republished it. */
+static void republish_entry(struct adoption *a, slice entry, slice subject)
 {
     const int64_t seq = json_get_int(entry, "seq");
     const slice kept = headers_to_republish(a, json_get_bytes(entry, "hdrs"));
@@ -74,13 +75,14 @@ static void write_entry(struct adoption *a, slice entry, slice subject)
             a->written++;
             return;
         }
-        const slice last = get(a, json_set(SLICE_LIT("{}"), "last_by_subj", json_of_text(subject)));
+        const slice last =
+            get_bucket_message(a, json_set(SLICE_LIT("{}"), "last_by_subj", json_of_text(subject)));
         slice original;
         if (last.len > 0 &&
             (!codec_headers_get(json_get_bytes(last, "hdrs"), SLICE_LIT(ADOPTED_HEADER), &original) ||
              json_get_int(original, "") >= seq))
             return;
-        if (json_get_int(last, "seq") == expected) /* Another client's write is in flight. */
+        if (json_get_int(last, "seq") == expected) /* No change, so the conflict was a write in flight. */
             connection_sleep(NS_PER_SECOND / 10);
         interrupt_check();
         expected = json_get_int(last, "seq");
@@ -94,7 +96,8 @@ static slice bucket_in(slice entry, slice *rest)
     return cli_split(rest, '.');
 }
 
-/* Republishes the entries. It purges the originals after each bucket's entries, to make room. */
+/* Republishes the entries. To free space, it purges the originals each time it has republished a group of
+ * consecutive entries from the same origin bucket. */
 static void republish_entry_batch(struct adoption *a, const slice *entries, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -103,8 +106,8 @@ static void republish_entry_batch(struct adoption *a, const slice *entries, size
         if (slice_eq(bucket, a->bucket))
             continue;
         interrupt_check();
-        write_entry(a, entries[i],
-                    cli_format("%.*s.%.*s.%.*s", CLI_S(a->root), CLI_S(a->bucket), CLI_S(rest)));
+        republish_entry(a, entries[i],
+                        cli_format("%.*s.%.*s.%.*s", CLI_S(a->root), CLI_S(a->bucket), CLI_S(rest)));
         if (i + 1 < count && slice_eq(bucket_in(entries[i + 1], &next_rest), bucket))
             continue;
         const slice filter = json_of_text(cli_format("%.*s.%.*s.>", CLI_S(a->root), CLI_S(bucket)));
@@ -114,7 +117,7 @@ static void republish_entry_batch(struct adoption *a, const slice *entries, size
     }
 }
 
-int64_t adopt_promoted_mirror_entries(const char *stream)
+int64_t adopt_move_entries_to_own_subjects(const char *stream)
 {
     const bool is_kv = slice_starts(slice_str(stream), SLICE_LIT(KV_PREFIX));
     const char *name = stream + strlen(is_kv ? KV_PREFIX : OBJECT_PREFIX);
@@ -138,8 +141,8 @@ int64_t adopt_promoted_mirror_entries(const char *stream)
         slice *entries, one;
         count = gets_next(&g, BATCH, &entries);
         if (count == 0 && g.next <= g.last) { /* A single get distinguishes the stream's end from an error. */
-            one = get(&a, cli_format("{\"seq\":%lld,\"next_by_subj\":%.*s}", (long long)g.next,
-                                     CLI_S(json_of_text(g.filter))));
+            one = get_bucket_message(&a, cli_format("{\"seq\":%lld,\"next_by_subj\":%.*s}", (long long)g.next,
+                                                    CLI_S(json_of_text(g.filter))));
             entries = &one;
             count = json_get_int(one, "seq") >= g.next && json_get_int(one, "seq") <= g.last;
             g.next = api_sum(json_get_int(one, "seq"), 1);
@@ -153,7 +156,7 @@ int64_t adopt_promoted_mirror_entries(const char *stream)
     return a.written;
 }
 
-void adopt_command(enum bucket_kind kind)
+void adopt_execute_command(enum bucket_kind kind)
 {
     if (json_get(bucket_call(kind, bucket_operand(), "INFO", SLICE_EMPTY), "config.mirror").len > 0)
         cli_fail(CLI_FAILED, "bucket %s is a mirror: promote it first", operand(0));
@@ -161,5 +164,5 @@ void adopt_command(enum bucket_kind kind)
         "write the entries that bucket %s has under other names again under its own, with new revisions",
         operand(0));
     output_line("Entries that bucket %s has adopted: %lld", operand(0),
-                (long long)adopt_promoted_mirror_entries(bucket_stream(kind, operand(0))));
+                (long long)adopt_move_entries_to_own_subjects(bucket_stream(kind, operand(0))));
 }

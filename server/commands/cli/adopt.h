@@ -1,17 +1,17 @@
-/* adopt.h: moves the entries that a promoted mirror has under its origin's name to the bucket's own subjects.
+/* adopt.h: after a KV mirror is promoted, moves its entries from its origin's subjects to its own.
  *
- * Client libraries read a bucket only under its own name, and no request renames a stored message. So each
- * entry is published again, oldest first, and its original is purged after that. A key that a client has
- * written since the promotion keeps that value. An interrupted call loses nothing, and a repeat continues it.
- * A failure ends the process (cli.h). */
+ * Client libraries read a bucket only under its own name, and stored messages cannot be renamed. So each
+ * entry is republished, oldest first, and then its original is purged. A key that a client has written since
+ * the promotion keeps the client's value. An interrupted call loses nothing, and can be repeated. A failure
+ * ends the process (cli.h). */
 #ifndef SERVER_CLI_ADOPT_H
 #define SERVER_CLI_ADOPT_H
 
 #include "server/commands/cli/bucket.h"
 
-/* Returns the number of entries that it has written. `stream` is that of a bucket or an object store. */
-int64_t adopt_promoted_mirror_entries(const char *stream);
+/* Returns how many entries were republished. `stream` is the stream of a KV bucket or an object store. */
+int64_t adopt_move_entries_to_own_subjects(const char *stream);
 /* Runs the command `adopt` on the bucket that the first operand names. */
-void adopt_command(enum bucket_kind);
+void adopt_execute_command(enum bucket_kind);
 
 #endif

@@ -22,7 +22,7 @@ static slice linear_backoff(void)
     return json_list_end(&waits);
 }
 
-/* Returns the flag's waits as a JSON array of ns, or an empty slice if it removes the backoff. */
+/* Returns the delays of --backoff as a JSON array of ns, or an empty slice if it removes the backoff. */
 static slice delays_from_backoff_flag(void)
 {
     slice text = slice_str(flag_text("backoff"));
@@ -34,15 +34,14 @@ static slice delays_from_backoff_flag(void)
     return waits.count > 0 ? json_list_end(&waits) : SLICE_EMPTY;
 }
 
-slice backoff_setting_from_metadata(slice config)
+slice backoff_get_setting(slice config)
 {
     return json_get_text(json_get_key(json_get(config, "metadata"), SLICE_LIT(SETTING)), "");
 }
 
 static slice config_without_midge_backoff(slice config)
 {
-    return backoff_setting_from_metadata(config).len > 0 ? json_set(config, "metadata." SETTING, SLICE_EMPTY)
-                                                         : config;
+    return backoff_get_setting(config).len > 0 ? json_set(config, "metadata." SETTING, SLICE_EMPTY) : config;
 }
 
 static slice config_with_standard_backoff(slice config, const char *why)
@@ -71,19 +70,19 @@ slice backoff_apply_flag_to_config(slice config)
         codec_out_put(&list, slice_str(list.len > 0 ? "," : ""));
         codec_out_put(&list, slice_make(text, codec_duration_text(json_get_int(w.value, ""), text)));
     }
-    /* With the API's `backoff`, a consumer's ack wait is only a copy of the first delay. */
+    /* The standard `backoff` field has overwritten ack_wait with its first delay, so reset ack_wait. */
     if (json_item_count(json_get(config, "backoff")) > 0 && !flag_given("wait"))
         config = json_set(config, "ack_wait", SLICE_EMPTY);
     return json_set(json_set(config, "backoff", SLICE_EMPTY), "metadata." SETTING,
                     json_of_text(codec_out_slice(&list)));
 }
 
-bool backoff_fall_back_to_standard_field(slice *config, slice reply)
+bool backoff_rewrite_for_older_server(slice *config, slice reply)
 {
     const char *error = cli_str(json_get_text(reply, "error.description"));
     const bool is_unknown = api_error(reply) == JS_ERR_REQUIRED_API_LEVEL ||
                             (strstr(error, SETTING) != NULL && strstr(error, "is unknown") != NULL);
-    if (!flag_given("backoff") || backoff_setting_from_metadata(*config).len == 0 || !is_unknown)
+    if (!flag_given("backoff") || backoff_get_setting(*config).len == 0 || !is_unknown)
         return false;
     *config = config_with_standard_backoff(*config, "a Go server or an earlier midge takes part");
     return true;

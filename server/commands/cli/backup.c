@@ -299,8 +299,8 @@ static slice snapshot_request(slice chunks, slice lease)
     return json_set(request, "jsck", flag_on("check") ? SLICE_LIT("true") : SLICE_EMPTY);
 }
 
-/* Requests the snapshot, and the list of server runs that have written the stream. The next backup compares
- * that list to detect a stream that was restored or recreated. Other servers refuse to send the list. */
+/* Requests the snapshot, and the list of server runs that have written to the stream. The next backup uses
+ * that list to detect a restored or recreated stream. The Go server refuses the request for the list. */
 static slice begin_snapshot(slice stream, slice request)
 {
     const slice suffix = cli_format("STREAM.SNAPSHOT.%.*s", CLI_S(stream));

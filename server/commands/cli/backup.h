@@ -46,14 +46,14 @@ struct stream_backup {
     int64_t consumer_count, max_ack_pending; /* without the consumers of mirrors and sources */
     /* The timestamp of the message with the sequence `sought`, or 0. */
     int64_t sought_time;
-    int64_t time_before; /* The newest timestamp of the messages before that sequence, or 0. */
+    int64_t time_before; /* The newest timestamp of the messages with sequences below `sought`, or 0. */
     /* The names of the consumers that are listed and never expire, one on each line. */
     struct codec_out consumers;
 };
 
-/* Backs a stream up into a directory that exists. An earlier backup there stays until the new one is durable,
- * and is kept if the new one does not continue it (backup_earlier.h). `lease` is the ID of a lease on
- * the stream, or empty. */
+/* Backs a stream up into an existing directory. An earlier backup there is replaced only once the new one is
+ * durable, and is set aside if the new one may lack its messages (backup_earlier.h). `lease` is the ID of a
+ * backup lease on the stream, or empty. */
 struct backup_totals backup_save(slice stream, const char *directory, bool wants_crc, slice lease);
 /* Reads the metadata. */
 struct stream_backup backup_open(const char *directory);

@@ -101,17 +101,17 @@ static bool has_other_history(slice earlier, slice later)
             json_get_time(later, "first_ts") > json_get_time(earlier, "last_ts"));
 }
 
-/* Removes the first server run from a list (jetstream/stream/runs.h). Returns its ID, and sets the sequence
- * after which it began. */
-static slice take_run(slice *runs, int64_t *start)
+/* Removes the first server run from the list (jetstream/stream/runs.h), and returns its ID. Sets *start to
+ * the stream's last sequence when that run began. */
+static slice pop_first_server_run(slice *runs, int64_t *start)
 {
     const slice id = cli_split(runs, ' ');
     *start = json_get_int(cli_split(runs, ' '), "");
     return id;
 }
 
-/* The stream has diverged if the later state lacks the server run that wrote the earlier state's last
- * message, or if that run ends sooner there. Both states must list their runs. */
+/* The stream has diverged if `later` lacks the server run that wrote the last message of `earlier`, or shows
+ * that run ending before that message. Returns false if either state has no list of runs. */
 static bool has_stream_history_diverged(slice earlier, slice later)
 {
     slice was = json_get_text(earlier, "midge_runs"), is = json_get_text(later, "midge_runs");
@@ -119,14 +119,14 @@ static bool has_stream_history_diverged(slice earlier, slice later)
     int64_t start;
     if (was.len == 0 || is.len == 0)
         return false;
-    slice run = take_run(&was, &start);
+    slice run = pop_first_server_run(&was, &start);
     while (was.len > 0) {
-        const slice id = take_run(&was, &start);
+        const slice id = pop_first_server_run(&was, &start);
         run = start < last ? id : run;
     }
     bool has_run = false;
     while (is.len > 0) {
-        const slice id = take_run(&is, &start);
+        const slice id = pop_first_server_run(&is, &start);
         if (has_run && start < last)
             return true;
         has_run |= slice_eq(id, run);
@@ -158,7 +158,7 @@ const char *backup_lacks(struct backup_files earlier, struct backup_files later)
         return cli_str(
             cli_format("the %lld messages that stream %.*s had before it was created again or set back",
                        messages, CLI_S(name)));
-    /* A mirror is exempt, because it fetches the same messages again. */
+    /* A mirror's history may diverge without loss, because it fetches the same messages again. */
     if (messages > 0 && json_get(is, "config.mirror").len == 0 &&
         has_stream_history_diverged(json_get(was, "state"), json_get(is, "state")))
         return cli_str(cli_format("proof that stream %.*s was not created again or set back", CLI_S(name)));

@@ -14,7 +14,7 @@ struct cluster_replies {
 void cluster_need_system_account(void);
 /* Returns the replies of all servers to one request, sorted by the servers' names. There is at least one. */
 struct cluster_replies cluster_gather(slice subject, slice body);
-/* Like cluster_gather, but does not fail without a reply. */
+/* Like cluster_gather, but it is no error if no server replies. */
 struct cluster_replies cluster_try_gather_replies(slice subject, slice body);
 void run_cluster_info(void);
 

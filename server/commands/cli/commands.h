@@ -29,9 +29,9 @@ void context_print_names(void);
 
 /* pending.c, work.c and trace.c */
 extern const struct flag pending_flags[], skip_flags[], dead_letter_flags[], work_flags[], trace_flags[];
-void run_pending(void);
+void run_consumer_pending_command(void);
 void run_skip(void);
-void run_dead_letter(void);
+void run_dead_letter_command(void);
 void run_work(void);
 void run_trace(void);
 

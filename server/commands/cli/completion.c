@@ -14,7 +14,7 @@
 
 #define NO_FILES "-"
 
-/* The word __TIME__ keeps ccache out of its direct mode, which misses a change of an embedded file. */
+/* Mentioning __TIME__ here disables ccache's direct mode, which would miss changes of an #embed file. */
 static const uint8_t bash_script[] = {
 #embed "../../../cmake/package/midge.bash"
 };

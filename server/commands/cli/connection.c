@@ -268,7 +268,7 @@ static bool connect_socket(const struct server_url *url, int64_t deadline)
 {
     connection_close();
     codec_server_init(&nc.parser);
-    nc.in.grow = nc.out.grow = array_must_grow_output_buffer;
+    nc.in.grow = nc.out.grow = array_grow_output_or_abort;
     nc.in.len = nc.out.len = nc.at = 0;
     nc.open = true;
     nc.refused = nc.logged_in = false;

@@ -66,7 +66,7 @@ void connection_unsubscribe(unsigned sid);
 slice connection_inbox(void);
 /* `reply` and `headers` may be empty. */
 void connection_publish(slice subject, slice reply, slice headers, slice payload);
-/* Publishes an empty message at this interval from now on, whenever the command waits for the server. */
+/* From now on publishes an empty message every `interval`, while the command waits for the server. */
 void connection_publish_periodically(slice subject, int64_t interval);
 /* Returns the name of the user's account, or an empty slice if the server does not send it. */
 slice connection_account(void);

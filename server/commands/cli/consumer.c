@@ -180,7 +180,7 @@ static void print_optional_settings(slice c)
             replicas = json_get_int(c, "num_replicas");
     for (struct json_walk w = json_walk_of(json_get(c, "backoff")); json_next(&w);)
         json_list_add(&waits, json_of_text(output_duration(json_get_int(w.value, ""))));
-    slice setting = backoff_setting_from_metadata(c);
+    slice setting = backoff_get_setting(c);
     for (int64_t ns; setting.len > 0 && duration_read(cli_split(&setting, ','), &ns);)
         json_list_add(&waits, json_of_text(output_duration(ns)));
     output_field("Backoff", json_get_list(json_list_end(&waits), ""));
@@ -249,7 +249,7 @@ static slice put_consumer(slice config, const char *action)
                  "%.*s: its midge. settings, such as ordering by key and dead letters, need a midge server",
                  CLI_S(consumer_label()));
     const slice reply = api_try_put_consumer(operand(0), operand(1), config, action);
-    return backoff_fall_back_to_standard_field(&config, reply)
+    return backoff_rewrite_for_older_server(&config, reply)
                ? api_try_put_consumer(operand(0), operand(1), config, action)
                : reply;
 }
@@ -284,7 +284,7 @@ static void run_add(void)
     config =
         json_set(json_set(config, "name", name), "durable_name", flag_on("ephemeral") ? SLICE_EMPTY : name);
     operand_name(0, "stream");
-    print_result(put_consumer(metadata_apply_pin_flag(config), "create"), "created");
+    print_result(put_consumer(metadata_apply_pin_option(config), "create"), "created");
     mistakes_of_ack_wait(consumer_label(), config, config);
     note_mistakes(SLICE_EMPTY, config);
 }
@@ -330,7 +330,7 @@ static void run_edit(void)
 {
     slice info = consumer_api_request("INFO", SLICE_EMPTY), before = json_get(info, "config"),
           given = metadata_keep_omitted_settings(before, config_file_read_consumer_config(before)),
-          after = metadata_apply_pin_flag(with_flags(given));
+          after = metadata_apply_pin_option(with_flags(given));
     if (flag_given("wait") && json_get(after, "backoff").len > strlen("[]") && !flag_given("backoff"))
         cli_fail(CLI_USAGE, "%.*s has a backoff, which replaces --wait: change --backoff",
                  CLI_S(consumer_label()));
@@ -361,7 +361,7 @@ static void run_edit(void)
         for (bool asks = true; asks && risks_confirm(&risks, "change", consumer_label(), RISKS_STOP);) {
             const struct risks confirmed = risks;
             risks = risks_of(&changes, api_check_unchanged(operand(0), operand(1), before), stream);
-            asks = risks_have_grown(&confirmed, &risks, consumer_label());
+            asks = risks_exceed_confirmed(&confirmed, &risks, consumer_label());
         }
     }
     slice updated = put_consumer(metadata_blank_removed_settings(before, after), "update");
@@ -428,8 +428,8 @@ static void print_and_ack(const struct puller *puller, const struct nats_message
         cli_fail(CLI_FAILED, "the message was not acknowledged");
     codec_ack_reply_read(m->reply, &place);
     if (flag_on("json")) {
-        message_print_json(
-            json_set(message_json(m, payload, &place), "deliveries", json_of_int((int64_t)place.delivered)));
+        message_print_json(json_set(message_format_json(m, payload, &place), "deliveries",
+                                    json_of_int((int64_t)place.delivered)));
     } else if (flag_on("raw")) {
         output_raw(payload);
         output_raw(SLICE_LIT("\n"));
@@ -453,7 +453,7 @@ static void run_next(void)
 {
     if (flag_on("ack") + flag_on("nak") + flag_on("term") > 1)
         cli_fail(CLI_USAGE, "--ack, --nak and --term exclude each other");
-    struct puller puller = puller_open();
+    struct puller puller = puller_open_for_consumer();
     const int64_t count = flag_number("count", 1);
     for (int64_t n = 0; n < count || count < 0; n++) {
         struct arena *outer = cli_scope_begin();
@@ -488,7 +488,7 @@ static void run_resume(void)
 }
 
 /* Returns the sequence of the first message stored at --time or later, or else the stream's next sequence. */
-static int64_t sequence_at_time(void)
+static int64_t find_sequence_for_time_flag(void)
 {
     const slice text = slice_str(flag_text("time")), what = cli_format("stream %s", operand(0));
     struct js_time parsed;
@@ -498,7 +498,7 @@ static int64_t sequence_at_time(void)
         cli_fail(CLI_USAGE, "--sequence and --time exclude each other");
     if (!is_duration && !js_time_read(text, &parsed))
         cli_fail(CLI_USAGE, "--time takes a time such as 2030-01-31T08:00:00Z or a duration such as 2h");
-    /* The end is read first, so that a message which arrives meanwhile is not skipped. */
+    /* Read the stream's last sequence first, so that a message which arrives meanwhile is not skipped. */
     const slice stream = api_call(what, cli_format("STREAM.INFO.%s", operand(0)), SLICE_EMPTY);
     /* The Go server misreads a time beyond the range of its clock. */
     if (!is_duration && js_time_ns(parsed) == INT64_MAX)
@@ -516,7 +516,7 @@ static void run_reset(void)
 {
     /* Check that the consumer exists, because a reset of an unknown consumer gets no reply. */
     slice info = consumer_api_request("INFO", SLICE_EMPTY);
-    const int64_t seq = flag_given("time") ? sequence_at_time() : flag_number("sequence", 0);
+    const int64_t seq = flag_given("time") ? find_sequence_for_time_flag() : flag_number("sequence", 0);
     const struct risks risks = risks_of_reset(info, optional_stream_info(), seq);
     risks_confirm_always(
         &risks, consumer_label(),
@@ -565,7 +565,7 @@ static void run_redrive(void)
     slice request = keyed_request(), reason = SLICE_EMPTY;
     if (most < 1)
         cli_fail(CLI_USAGE, "--count must be above 0");
-    /* The server reads 0 and an empty reason as "all". */
+    /* The server would take a sequence of 0 or an empty reason to mean all messages. */
     if (flag_number("start-seq", 1) < 1 || flag_number("end-seq", INT64_MAX) < flag_number("start-seq", 1))
         cli_fail(CLI_USAGE, "--start-seq must be above 0, and --end-seq must not be below it");
     if (flag_given("reason") && flag_text("reason")[0] == '\0')
@@ -622,7 +622,7 @@ static void run_release(void)
         if (question_is_skipped())
             break;
         risks = risks_of_release(consumer_api_request("INFO", SLICE_EMPTY), retention);
-        asks = risks_have_grown(&confirmed, &risks, consumer_label());
+        asks = risks_exceed_confirmed(&confirmed, &risks, consumer_label());
     }
     for (bool more = true; more;) {
         slice reply = consumer_api_request("RELEASE", request);
@@ -668,11 +668,11 @@ const struct command consumer_commands[] = {
      "Write -- before PROGRAM. It gets the payload as its standard input, and no shell is involved.\n"
      "Exit code 0 acknowledges the message, 65 gives it up, and any other has it delivered again.",
      NULL},
-    {"pending", "STREAM CONSUMER", run_pending, pending_flags, NULL,
+    {"pending", "STREAM CONSUMER", run_consumer_pending_command, pending_flags, NULL,
      "List the unfinished messages, and the workers that have them.", NULL},
     {"skip", "STREAM CONSUMER SEQUENCE", run_skip, skip_flags, NULL, "Count an unfinished message as done.",
      NULL},
-    {"dead-letter", "STREAM CONSUMER SEQUENCE", run_dead_letter, skip_flags, dead_letter_flags,
+    {"dead-letter", "STREAM CONSUMER SEQUENCE", run_dead_letter_command, skip_flags, dead_letter_flags,
      "Make an unfinished message a dead letter now.", NULL},
     {"pause", "STREAM CONSUMER UNTIL", run_pause, pause_flags, NULL,
      "Stop deliveries for a duration or until a time.", NULL},

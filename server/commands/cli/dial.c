@@ -66,7 +66,7 @@ static void read_seed(slice text, const char *source, struct nkey_seed *seed)
     cli_fail(CLI_USAGE, "%s has no seed of a user", source);
 }
 
-/* Finds the JWT on a line of its own, with or without banners and indentation. */
+/* Returns the JWT in the text. It must be on a line of its own, but needs no BEGIN and END lines. */
 static slice find_jwt(slice text, const char *source)
 {
     while (text.len > 0) {
@@ -85,7 +85,7 @@ static void sign(struct codec_connect *c, slice nonce, slice text, const char *s
     if (nkey_why_unsupported(seed.alg) != NULL)
         cli_fail(CLI_FAILED, "cannot sign with the seed in %s: %s", source, nkey_why_unsupported(seed.alg));
     const slice signature = nkey_sign_for_purpose(&seed, NKEY_FOR_CLIENT, nonce, room);
-    const slice public = nkey_public_text(&seed, cli_alloc(NKEY_TEXT_MAX));
+    const slice public = nkey_public_text_of_seed(&seed, cli_alloc(NKEY_TEXT_MAX));
     if (signature.len == 0 || public.len == 0)
         cli_fail(CLI_FAILED, "cannot sign with the seed in %s", source);
     size_t size = codec_base64_size(signature.len, CODEC_BASE64_URL_RAW);
@@ -141,6 +141,6 @@ slice dial_connect_line(const struct server_url *url, const struct codec_info *i
         sign(&c, info->nonce, slice_str(s->seed), "--seed");
     }
     codec_connect_write(&out, &c);
-    secret_refuse_seed(codec_out_slice(&out), "the JWT, token, password or name");
+    secret_fail_if_text_has_seed(codec_out_slice(&out), "the JWT, token, password or name");
     return codec_out_slice(&out);
 }

@@ -34,7 +34,7 @@ static void request_batch(const struct gets *g, size_t count, slice *replies)
     }
 }
 
-int64_t gets_last_sequence(const char *stream, slice filter, slice what)
+int64_t gets_request_last_sequence(const char *stream, slice filter, slice what)
 {
     const slice reply = api_try(cli_format("STREAM.MSG.GET.%s", stream),
                                 json_set(SLICE_LIT("{}"), "last_by_subj", json_of_text(filter)));
@@ -42,9 +42,10 @@ int64_t gets_last_sequence(const char *stream, slice filter, slice what)
         return json_get_int(api_check(reply, what), "message.seq");
     if (!slice_eq_str(filter, ">"))
         return 0;
-    /* For ">" a server looks only at the last sequence, whose message may have been removed. */
-    const int64_t of_one_token = gets_last_sequence(stream, SLICE_LIT("*"), what),
-                  of_several = gets_last_sequence(stream, SLICE_LIT("*.>"), what);
+    /* For ">" a server looks only at the last sequence, whose message may have been removed. So ask with two
+     * filters that together also match every subject. */
+    const int64_t of_one_token = gets_request_last_sequence(stream, SLICE_LIT("*"), what),
+                  of_several = gets_request_last_sequence(stream, SLICE_LIT("*.>"), what);
     return of_one_token > of_several ? of_one_token : of_several;
 }
 

@@ -18,9 +18,9 @@ struct gets {
     size_t largest;
 };
 
-/* Returns the sequence of the last message that matches the filter, or 0. Unlike gets_next it fails on an
- * error, which begins with `what`. */
-int64_t gets_last_sequence(const char *stream, slice filter, slice what);
+/* Returns the sequence of the last message that matches the filter, or 0. An error ends the process, with a
+ * message that begins with `what`. */
+int64_t gets_request_last_sequence(const char *stream, slice filter, slice what);
 /* Reads up to `most` further messages, and returns their number. *messages then has their JSON objects in
  * order, in the current scope. 0 means that the stream has no more, or that a request has failed. */
 size_t gets_next(struct gets *, size_t most, slice **messages);

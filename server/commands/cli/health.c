@@ -66,7 +66,7 @@ static const char *check_monitoring(const char *url, bool is_last, enum cli_exit
                               CLI_S(why.len > 0 ? why : SLICE_LIT("the server's log says why"))));
 }
 
-static int64_t deadline_for_problem_requests(void)
+static int64_t deadline_for_problem_list(void)
 {
     const int64_t deadline = connection_deadline(), soon = cli_now() + 2 * NS_PER_SECOND;
     return soon < deadline ? soon : deadline;
@@ -77,11 +77,11 @@ static int64_t deadline_for_problem_requests(void)
 static slice request_problems(void)
 {
     struct nats_message m;
-    const int64_t deadline = deadline_for_problem_requests();
+    const int64_t deadline = deadline_for_problem_list();
     if (!connection_is_logged_in())
         return SLICE_EMPTY;
     connection_expect_denial(true);
-    /* The scan for problems gets half of the timeout. After that, the reply lists the previous scan's. */
+    /* The server's scan gets half of the timeout. After that, the previous scan's problems are listed. */
     const slice subject = SLICE_LIT(USER_INFO);
     if (connection_request(subject, SLICE_EMPTY, SLICE_LIT(USER_INFO_SCAN), &m,
                            deadline - (deadline - cli_now()) / 2) &&
@@ -92,8 +92,9 @@ static slice request_problems(void)
     return has_reply && m.status == 0 ? m.payload : SLICE_EMPTY;
 }
 
-/* Prints the problems to standard error, so that scripts can still compare the output with "ok". Leaves out
- * those in the list `printed`, and returns the extended list. `where` follows each name. */
+/* Prints the reply's problems to standard error, so that scripts can still compare the output with "ok".
+ * Skips those in the list `printed`, and returns that list with the new ones added. `where` is printed after
+ * each asset's name. */
 static slice print_problems(slice reply, slice where, slice printed)
 {
     for (struct json_walk w = json_walk_of(json_get(reply, "midge_problems")); json_next(&w);) {
@@ -108,8 +109,8 @@ static slice print_problems(slice reply, slice where, slice printed)
     return printed;
 }
 
-/* Requests the problems of every other server, because only the leader of a stream or consumer finds most of
- * them. The servers are those that reply to the account's STATZ request. */
+/* Prints the problems of all other servers, because most are known only to a stream's or consumer's leader.
+ * The servers are found by the account's STATZ request. */
 static void print_problems_of_peers(slice printed)
 {
     const struct cluster_replies servers = cluster_try_gather_replies(
@@ -124,7 +125,7 @@ static void print_problems_of_peers(slice printed)
             continue;
         if (connection_request(SLICE_LIT(USER_INFO), SLICE_EMPTY,
                                cli_format(USER_INFO_OF_PEER "%.*s", CLI_S(id)), &m,
-                               deadline_for_problem_requests()) &&
+                               deadline_for_problem_list()) &&
             json_get(m.payload, "midge_problems").len > 0)
             printed = print_problems(m.payload, cli_format(" on %.*s", CLI_S(name)), printed);
         else

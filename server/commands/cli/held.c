@@ -20,7 +20,7 @@ static slice get_message_if_permitted(slice stream, int64_t seq)
                     "message");
 }
 
-struct held_job held_message_of_dead_letter(const char *stream, int64_t seq)
+struct held_job held_find_original_of_dead_letter(const char *stream, int64_t seq)
 {
     const slice headers = json_get_bytes(get_message_if_permitted(slice_str(stream), seq), "hdrs");
     const struct held_job none = {.seq = 0},
@@ -38,8 +38,8 @@ struct held_job held_message_of_dead_letter(const char *stream, int64_t seq)
         SLICE_EMPTY);
     if (json_get_int(info, "midge_dead_letter.held") == 0)
         return none;
-    /* The time is compared too, because a dead letter from an earlier stream of that name, or from another
-     * account, would name the sequence of an unrelated message. */
+    /* Compare the timestamps too. A dead letter from a deleted stream of the same name, or from another
+     * account, would carry the sequence of an unrelated message. */
     const int64_t stored = json_get_time(get_message_if_permitted(job.stream, job.seq), "time");
     return stored != 0 && stored == json_get_time(
                                         json_of_text(header_of(headers, "Midge-Dead-Letter-Time-Stamp")), "")
@@ -47,7 +47,7 @@ struct held_job held_message_of_dead_letter(const char *stream, int64_t seq)
                : none;
 }
 
-void held_message_release(struct held_job job)
+void held_send_release_request(struct held_job job)
 {
     const slice what = cli_format("consumer %.*s > %.*s", CLI_S(job.stream), CLI_S(job.consumer));
     const slice request =

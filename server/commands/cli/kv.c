@@ -137,7 +137,7 @@ static slice try_put(slice headers, slice value)
 {
     slice subject = subject_of(operand(1), false);
     const slice origin = json_get_text(request_bucket_mirror_config(), "name");
-    /* A mirror with its origin's name shares the origin's subjects, so the origin may store the publish. */
+    /* Refuse a mirror, unless it has its origin's name. It then has the same subjects, so a put can work. */
     if (origin.len > 0 && !slice_eq_str(origin, bucket_stream(BUCKET_KV, operand(0))))
         cli_fail(CLI_FAILED, "bucket %s is a mirror: change the key in its origin", bucket_operand());
     headers = with_ttl(headers);
@@ -145,8 +145,8 @@ static slice try_put(slice headers, slice value)
         strcmp(settings_get()->api_prefix, "$JS.API") == 0 ? subject : api_subject(subject), headers, value);
 }
 
-/* Deletes the key by storing a delete marker, which a full bucket refuses like a value. */
-static void put_marker(slice headers)
+/* Deletes the key by storing a delete marker. A full bucket refuses the marker, as it would a value. */
+static void put_delete_marker(slice headers)
 {
     const slice reply = try_put(headers, SLICE_EMPTY), why = json_get_text(reply, "error.description");
     if (slice_eq_str(why, "maximum bytes exceeded") || slice_eq_str(why, "maximum messages exceeded"))
@@ -334,7 +334,7 @@ static slice entry_of(int64_t revision)
     return entry;
 }
 
-/* Returns the verified publisher in the headers, between the texts `before` and `after`, or an empty text. */
+/* Returns `before`, the verified publisher's name and `after`, or an empty slice if the headers name none. */
 static slice format_verified_publisher(slice headers, const char *before, const char *after)
 {
     slice name;
@@ -398,11 +398,11 @@ static void run_purge(void)
 {
     subject_of(operand(1), false);
     question_confirm("delete key %s of bucket %s with its history", operand(1), operand(0));
-    put_marker(SLICE_LIT("NATS/1.0\r\nKV-Operation: PURGE\r\nNats-Rollup: sub\r\n\r\n"));
+    put_delete_marker(SLICE_LIT("NATS/1.0\r\nKV-Operation: PURGE\r\nNats-Rollup: sub\r\n\r\n"));
     output_line("%s > %s was purged", operand(0), operand(1));
 }
 
-/* Returns the header lines that describe a value, without the server's or those of a single write. */
+/* Returns the header lines except Nats-*, Midge-* and KV-Operation. */
 static slice user_header_lines(slice headers)
 {
     char *kept = cli_alloc(2 * headers.len + 1);
@@ -468,9 +468,9 @@ static void run_compact(void)
     output_line("Removed %lld entries of %lld deleted keys from bucket %s", purged, deleted, operand(0));
 }
 
-static void run_adopt(void)
+static void run_adopt_command(void)
 {
-    adopt_command(BUCKET_KV);
+    adopt_execute_command(BUCKET_KV);
 }
 
 static void run_info(void)
@@ -529,7 +529,7 @@ static void run_del(void)
     }
     entry_of(0);
     question_confirm("delete key %s of bucket %s", operand(1), bucket_operand());
-    put_marker(SLICE_LIT("NATS/1.0\r\nKV-Operation: DEL\r\n\r\n"));
+    put_delete_marker(SLICE_LIT("NATS/1.0\r\nKV-Operation: DEL\r\n\r\n"));
     output_line("%s > %s was deleted", bucket_operand(), operand(1));
 }
 
@@ -539,7 +539,7 @@ static bool print_entry(void *ctx, const struct nats_message *m, const struct co
     slice operation = operation_of(m->headers);
     int64_t *left = ctx;
     if (flag_on("json")) {
-        slice json = message_json(
+        slice json = message_format_json(
             m, slice_eq_str(operation, "PUT") ? translate(m->subject, m->payload) : m->payload, place);
         json = json_set(json_set(json, "key", json_of_text(key_of(m->subject))), "operation",
                         json_of_text(operation));
@@ -589,7 +589,7 @@ const struct command kv_commands[] = {
      "Set a key to the value of an earlier revision.", NULL},
     {"compact", "BUCKET", run_compact, compact_flags, NULL,
      "Remove the history and the markers of deleted keys.", NULL},
-    {"adopt", "BUCKET", run_adopt, del_flags, NULL,
+    {"adopt", "BUCKET", run_adopt_command, del_flags, NULL,
      "Move a promoted mirror's entries from its origin's name to its own.", NULL},
     {"purge", "BUCKET KEY", run_purge, del_flags, put_flags, "Delete a key and its history.", NULL},
     {"del rm", "BUCKET [KEY]", run_del, del_flags, NULL, "Delete a key, or the bucket.", NULL},

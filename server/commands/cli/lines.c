@@ -22,7 +22,7 @@ bool lines_has_next(const struct lines *l)
     return find_end(l, l->at) != NULL;
 }
 
-/* Reads until the buffer has a line end, and returns it. Returns NULL at the end or after too many bytes. */
+/* Reads until a newline is buffered, and returns its address, or NULL at the end or for an overlong line. */
 static const uint8_t *read_to_end_of_line(struct lines *l)
 {
     const uint8_t *end = find_end(l, l->at);

@@ -15,7 +15,7 @@ struct lines {
     bool has_ended;
 };
 
-/* A line may have `most` bytes. */
+/* `most` is the longest allowed line, in bytes. */
 struct lines lines_open(size_t most);
 /* Waits for the next line, which is valid until the next call. Returns false at the end. */
 bool lines_next(struct lines *, slice *line);

@@ -5,7 +5,7 @@
 #include "server/commands/cli/json.h"
 #include "server/commands/cli/output.h"
 
-slice message_json(const struct nats_message *m, slice payload, const struct codec_ack_reply *place)
+slice message_format_json(const struct nats_message *m, slice payload, const struct codec_ack_reply *place)
 {
     char time[TIME_TEXT_MAX];
     struct codec_out out = cli_buffer();
@@ -27,7 +27,7 @@ slice message_json(const struct nats_message *m, slice payload, const struct cod
     }
     codec_json_key(&w, SLICE_LIT("data"));
     codec_json_raw(&w, json_of_bytes(payload));
-    if (slice_eq(json_get_text(text, ""), payload)) { /* Only valid UTF-8 survives the round trip. */
+    if (slice_eq(json_get_text(text, ""), payload)) { /* Only valid UTF-8 survives JSON encoding. */
         codec_json_key(&w, SLICE_LIT("text"));
         codec_json_raw(&w, text);
     }

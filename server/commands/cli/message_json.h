@@ -8,10 +8,9 @@
 
 #define FLAG_JSON_LINES {"json j", FLAG_SWITCH, NULL, NULL, "print a line of JSON for each message"}
 
-/* Returns the message as an object with the members of a stored message, and with `headers` and `text`, which
- * need no decoding. `payload` replaces the message's own. `place` is NULL unless a consumer has delivered it.
- */
-slice message_json(const struct nats_message *, slice payload, const struct codec_ack_reply *place);
+/* Returns the message as the JSON object of a message get, plus `headers` and `text`, which are not base64.
+ * `payload` replaces the message's payload. `place` is the parsed ack subject of a delivery, or NULL. */
+slice message_format_json(const struct nats_message *, slice payload, const struct codec_ack_reply *place);
 void message_print_json(slice json);
 
 #endif

@@ -124,7 +124,7 @@ static void publish_lines(slice reply, slice headers)
             connection_sleep(flag_number("sleep", 0));
         }
         publish(subject_of(n), reply, template_fill(headers, n, NULL), line);
-        /* The next line may take long, as from `tail -f`. */
+        /* Flush before waiting for input, which may take long, as with `tail -f`. */
         if (!lines_has_next(&lines) && !flag_on("jetstream"))
             connection_flush();
         if (!lines_has_next(&lines))
@@ -183,8 +183,8 @@ static void print_raw(const struct nats_message *m)
 
 static void print_json(const struct nats_message *m, const struct codec_ack_reply *place)
 {
-    message_print_json(
-        message_json(m, flag_on("headers-only") ? SLICE_EMPTY : translate(m->subject, m->payload), place));
+    message_print_json(message_format_json(
+        m, flag_on("headers-only") ? SLICE_EMPTY : translate(m->subject, m->payload), place));
 }
 
 static void print_received(const struct nats_message *m, int64_t n)
@@ -317,7 +317,7 @@ void run_sub(void)
 }
 
 /* Returns the error that a service or the server reports in a reply's headers, or an empty slice. */
-static slice error_of(const struct nats_message *m)
+static slice error_in_reply(const struct nats_message *m)
 {
     slice text = SLICE_EMPTY, code = SLICE_EMPTY;
     if (m->status >= STATUS_FIRST_ERROR)
@@ -330,7 +330,7 @@ static slice error_of(const struct nats_message *m)
     return code.len > 0 ? cli_format("%.*s (%.*s)", CLI_S(text), CLI_S(code)) : text;
 }
 
-/* Returns whether no reply was an error. */
+/* Sends the request and prints the replies. Returns false if any reply was an error. */
 static bool request_once(slice subject, slice headers, slice body)
 {
     int64_t wanted = flag_number("replies", 1), got = 0;
@@ -349,7 +349,7 @@ static bool request_once(slice subject, slice headers, slice body)
         else
             output_message(m.headers, translate(subject, m.payload));
         output_flush();
-        const slice error = error_of(&m);
+        const slice error = error_in_reply(&m);
         if (error.len > 0)
             cli_note("the reply on %.*s is an error: %.*s", CLI_S(subject), CLI_S(error));
         succeeded = succeeded && error.len == 0;

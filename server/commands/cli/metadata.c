@@ -7,7 +7,7 @@
 
 #define NO_VALUE SLICE_LIT("\"\"")
 
-static bool is_key_kept_when_omitted(slice key)
+static bool does_update_keep_omitted_key(slice key)
 {
     return js_metadata_is_setting(key) || slice_eq_str(key, JS_PIN_KEY);
 }
@@ -17,7 +17,7 @@ static slice pin_of(slice config)
     return json_get_text(json_get_key(json_get(config, "metadata"), SLICE_LIT(JS_PIN_KEY)), "");
 }
 
-static slice config_with_metadata_key(slice config, slice key, slice value)
+static slice set_metadata_key(slice config, slice key, slice value)
 {
     return json_set(config, "metadata", json_set_key(json_get(config, "metadata"), key, value));
 }
@@ -33,19 +33,20 @@ slice metadata_first_changed_setting(slice before, slice after)
     return SLICE_EMPTY;
 }
 
-slice metadata_apply_pin_flag(slice config)
+slice metadata_apply_pin_option(slice config)
 {
     slice value = flag_on("pin") ? SLICE_LIT("\"true\"") : SLICE_LIT("\"false\"");
-    return flag_given("pin") ? config_with_metadata_key(config, SLICE_LIT(JS_PIN_KEY), value) : config;
+    return flag_given("pin") ? set_metadata_key(config, SLICE_LIT(JS_PIN_KEY), value) : config;
 }
 
-/* Adds the settings of `before` that `after` lacks, with their values or with NO_VALUE. */
+/* Returns `after` plus the midge.* settings that only `before` has, with their values or with NO_VALUE. */
 static slice add_omitted_midge_settings(slice before, slice after, bool with_values)
 {
     const struct json_index has = json_index_of(json_get(after, "metadata"));
     for (struct json_walk w = json_walk_of(json_get(before, "metadata")); json_next(&w);) {
-        if (is_key_kept_when_omitted(w.key) && json_index_get(&has, w.key).len == 0 && !api_is_go_server())
-            after = config_with_metadata_key(after, w.key, with_values ? w.value : NO_VALUE);
+        if (does_update_keep_omitted_key(w.key) && json_index_get(&has, w.key).len == 0 &&
+            !api_is_go_server())
+            after = set_metadata_key(after, w.key, with_values ? w.value : NO_VALUE);
     }
     return after;
 }
@@ -55,8 +56,8 @@ slice metadata_keep_omitted_settings(slice before, slice given)
     bool keeps = pin_of(given).len == 0 && !slice_eq_str(pin_of(before), "false");
     slice after = keeps ? add_omitted_midge_settings(before, given, true) : given;
     for (struct json_walk w = json_walk_of(json_get(given, "metadata")); json_next(&w);) {
-        if (is_key_kept_when_omitted(w.key) && slice_eq(w.value, NO_VALUE))
-            after = config_with_metadata_key(after, w.key, SLICE_EMPTY);
+        if (does_update_keep_omitted_key(w.key) && slice_eq(w.value, NO_VALUE))
+            after = set_metadata_key(after, w.key, SLICE_EMPTY);
     }
     return after;
 }

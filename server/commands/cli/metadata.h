@@ -12,10 +12,10 @@
 
 /* Returns the key of a setting that `after` adds or changes, or an empty slice. */
 slice metadata_first_changed_setting(slice before, slice after);
-slice metadata_apply_pin_flag(slice config);
+slice metadata_apply_pin_option(slice config);
 /* Returns the configuration that results if a server updates `before` with `given`. */
 slice metadata_keep_omitted_settings(slice before, slice given);
-/* Returns the request that changes `before` to exactly `after`: each setting that it removes is empty. */
+/* Returns the update that changes `before` to exactly `after`: each removed setting gets an empty value. */
 slice metadata_blank_removed_settings(slice before, slice after);
 
 #endif

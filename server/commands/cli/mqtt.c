@@ -133,9 +133,9 @@ static slice filters_of(slice record)
     return json_list_end(&filters);
 }
 
-/* Sends a request of mqtt/queues/wire.h, and returns the reply, or "{}" if the name is empty or the
- * server has no queues. *address caches the subject prefix of these requests, and is empty at first. */
-static slice request_mqtt_queue_service(slice *address, slice name, const char *verb)
+/* Sends a request about the MQTT queue `name` (mqtt/queues/wire.h). Returns the reply, or "{}" if `name` is
+ * empty or the server has no queues. *address starts empty, and caches the requests' subject prefix. */
+static slice send_queue_request(slice *address, slice name, const char *verb)
 {
     struct nats_message m;
     if (name.len > 0 && address->len == 0)
@@ -152,9 +152,9 @@ static slice request_mqtt_queue_service(slice *address, slice name, const char *
 }
 
 /* Sends a request about the session's queue, and returns the reply, or "{}" if there is no queue. */
-static slice request_from_queue(slice *address, slice record, const char *member, const char *verb)
+static slice request_about_session_queue(slice *address, slice record, const char *member, const char *verb)
 {
-    slice reply = request_mqtt_queue_service(address, json_get_text(record, member), verb);
+    slice reply = send_queue_request(address, json_get_text(record, member), verb);
     return api_error(reply) == API_CONSUMER_NOT_FOUND ? SLICE_LIT("{}")
                                                       : api_check(reply, SLICE_LIT("the session's queue"));
 }
@@ -178,7 +178,7 @@ static void count_consumer_unacked_messages(slice *address, slice consumer, stru
     if (api_error(info) == API_CONSUMER_NOT_FOUND)
         return;
     int64_t pending = json_get_int(api_check(info, SLICE_LIT("an MQTT session")), "num_pending");
-    slice unexpired = pending > 0 ? request_mqtt_queue_service(address, consumer, "unexpired") : info;
+    slice unexpired = pending > 0 ? send_queue_request(address, consumer, "unexpired") : info;
     if (json_get(unexpired, "num_pending").len > 0)
         pending = json_get_int(unexpired, "num_pending");
     q->at_most |= api_error(unexpired) != 0;
@@ -255,7 +255,7 @@ static void list_session(slice *address, const struct stored *session, const cha
     slice record = session->json, id = json_get_text(record, "id"), filters = filters_of(record);
     if (id.len == 0)
         return;
-    slice queue = request_from_queue(address, record, "queue", "info");
+    slice queue = request_about_session_queue(address, record, "queue", "info");
     struct queued waits = {json_get_int(queue, "num_pending"), json_get(queue, "at_most").len > 0};
     count_session_unacked_messages(address, session, &waits);
     const int64_t queued = waits.count, dropped = json_get_int(queue, "dropped");
@@ -479,8 +479,8 @@ static void run_rm(void)
         delete_consumer("$MQTT_msgs", json_get_text(w.value, "durable_name"));
     for (struct stored membership = {0}; next_membership(&session, &membership);)
         leave_group(&membership);
-    request_from_queue(&address, record, "queue", "delete");
-    request_from_queue(&address, record, "queue_left", "delete");
+    request_about_session_queue(&address, record, "queue", "delete");
+    request_about_session_queue(&address, record, "queue_left", "delete");
     delete_consumer("$MQTT_out", json_get_text(record, "pubrel.durable_name"));
     if (json_get(record, "will").len > 0)
         end_with_will(&session);

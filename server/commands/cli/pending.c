@@ -32,7 +32,7 @@ const struct flag dead_letter_flags[] = {
 
 /* Returns the CONNZ entry of the client that has pulled a message, or an empty slice. The results are cached
  * until the process exits. After a denial or a timeout no server is asked again. */
-static slice connz_entry_of_pulling_client(slice worker)
+static slice find_pulling_client(slice worker)
 {
     static struct {
         char worker[384], connection[1024];
@@ -76,11 +76,11 @@ static slice connz_entry_of_pulling_client(slice worker)
 static slice add_pulling_client_details(slice entry)
 {
     const slice worker = json_get(entry, "worker"),
-                connection = worker.len > 0 ? connz_entry_of_pulling_client(worker) : SLICE_EMPTY;
+                connection = worker.len > 0 ? find_pulling_client(worker) : SLICE_EMPTY;
     return connection.len > 0 ? json_set(entry, "worker", json_merge(worker, connection)) : entry;
 }
 
-static slice prefixed_text_or_empty(const char *before, slice text)
+static slice add_prefix_unless_empty(const char *before, slice text)
 {
     return text.len > 0 ? cli_format("%s%.*s", before, CLI_S(text)) : SLICE_EMPTY;
 }
@@ -92,20 +92,20 @@ static slice describe_pulling_client(slice entry)
         return SLICE_EMPTY;
     return cli_format("%.*s%sconnection %lld at %.*s%.*s%.*s%.*s", CLI_S(name), name.len > 0 ? ", " : "",
                       (long long)json_get_int(w, "cid"), CLI_S(json_get_text(w, "server")),
-                      CLI_S(prefixed_text_or_empty(", user ", json_get_text(w, "authorized_user"))),
-                      CLI_S(prefixed_text_or_empty(", from ", json_get_text(w, "ip"))),
-                      CLI_S(prefixed_text_or_empty(", closed: ", json_get_text(w, "reason"))));
+                      CLI_S(add_prefix_unless_empty(", user ", json_get_text(w, "authorized_user"))),
+                      CLI_S(add_prefix_unless_empty(", from ", json_get_text(w, "ip"))),
+                      CLI_S(add_prefix_unless_empty(", closed: ", json_get_text(w, "reason"))));
 }
 
 static slice describe_pending_message_state(slice entry)
 {
     return cli_format("%.*s%.*s", CLI_S(json_get_text(entry, "state")),
-                      CLI_S(prefixed_text_or_empty(" by ", json_get_text(entry, "deny_entry"))));
+                      CLI_S(add_prefix_unless_empty(" by ", json_get_text(entry, "deny_entry"))));
 }
 
 /* ---- the list ---- */
 
-/* Requests a page. Returns the status of the reply, or STATUS_NO_RESPONDERS after a timeout too. */
+/* Requests a page of pending messages, and returns the reply's status. A timeout is STATUS_NO_RESPONDERS. */
 static unsigned request_page(slice stream, slice consumer, slice body, int64_t deadline, slice *page)
 {
     const slice headers = SLICE_LIT("NATS/1.0\r\n" UNFINISHED_LEVEL_HEADER ": " UNFINISHED_LEVEL "\r\n\r\n");
@@ -147,7 +147,7 @@ static slice request_pending_page_or_fail(slice body)
     return api_check(page, what);
 }
 
-/* Returns the time between two of the server's timestamps to the second, or "-" if one is missing. */
+/* Formats the time between two server timestamps in whole seconds. Returns "-" if one of them is missing. */
 static slice format_time_between(int64_t from, int64_t to)
 {
     const int64_t ns = to > from ? to - from : 0;
@@ -190,9 +190,9 @@ slice pending_describe_oldest(slice stream, slice consumer)
         (long long)json_get_int(entry, "stream_seq"),
         CLI_S(format_time_between(json_get_time(entry, "stored"), now)),
         CLI_S(describe_pending_message_state(entry)),
-        CLI_S(prefixed_text_or_empty(" for ", since != 0 ? format_time_between(since, now) : SLICE_EMPTY)),
+        CLI_S(add_prefix_unless_empty(" for ", since != 0 ? format_time_between(since, now) : SLICE_EMPTY)),
         (long long)json_get_int(entry, "deliveries"),
-        CLI_S(prefixed_text_or_empty("; worker: ", describe_pulling_client(entry))));
+        CLI_S(add_prefix_unless_empty("; worker: ", describe_pulling_client(entry))));
 }
 
 static void add_sentence(struct json_list *list, slice text)
@@ -200,7 +200,7 @@ static void add_sentence(struct json_list *list, slice text)
     json_list_add(list, json_of_text(text));
 }
 
-slice pending_describe_blockers(slice info)
+slice pending_explain_consumer_stall(slice info)
 {
     struct json_list all = json_list_new();
     const slice c = json_get(info, "config"), target = json_get_text(c, "deliver_subject");
@@ -218,8 +218,8 @@ slice pending_describe_blockers(slice info)
         add_sentence(&all, SLICE_LIT("no worker is pulling from it now"));
     if (target.len > 0 && !json_get_bool(info, "push_bound"))
         add_sentence(&all, cli_format("no client subscribes to its deliver subject %.*s%.*s", CLI_S(target),
-                                      CLI_S(prefixed_text_or_empty(" in the queue group ",
-                                                                   json_get_text(c, "deliver_group")))));
+                                      CLI_S(add_prefix_unless_empty(" in the queue group ",
+                                                                    json_get_text(c, "deliver_group")))));
     if (json_get_time(c, "opt_start_time") > json_get_time(info, "ts"))
         add_sentence(&all, cli_format("its start time %.*s has not come",
                                       CLI_S(output_time(json_get_text(c, "opt_start_time")))));
@@ -236,7 +236,7 @@ slice pending_describe_blockers(slice info)
     return json_list_end(&all);
 }
 
-/* Listing messages needs only the permission to pull, so a user who may not get the info sees no summary. */
+/* Prints the consumer's counts and warnings, or nothing if the user may pull but not read its info. */
 static void print_summary(void)
 {
     const slice info =
@@ -245,11 +245,11 @@ static void print_summary(void)
         return;
     output_line("Not delivered yet: %lld. Waiting pulls: %lld.", (long long)json_get_int(info, "num_pending"),
                 (long long)json_get_int(info, "num_waiting"));
-    for (struct json_walk w = json_walk_of(pending_describe_blockers(info)); json_next(&w);)
+    for (struct json_walk w = json_walk_of(pending_explain_consumer_stall(info)); json_next(&w);)
         output_line("Warning: %.*s", CLI_S(json_get_text(w.value, "")));
 }
 
-void run_pending(void)
+void run_consumer_pending_command(void)
 {
     struct output_table t = output_table_of("SEQUENCE,SUBJECT,AGE,DELIVERIES,STATE,FOR,DUE IN,WORKER");
     const int64_t count = flag_number("count", COUNT_DEFAULT);
@@ -297,7 +297,7 @@ static void end_message(slice payload, const char *action)
     const slice in_domain = json_get_text(page, "domain_ack_prefix");
     const bool is_in_domain = slice_starts(slice_str(settings_get()->api_prefix), SLICE_LIT("$JS.")) &&
                               strcmp(settings_get()->api_prefix, "$JS.API") != 0;
-    /* Prefer the ack subject with the domain, or a consumer of that name elsewhere would get the ack too. */
+    /* Prefer the ack subject with the domain, or another domain's consumer of this name may get the ack. */
     const slice prefix = is_in_domain && in_domain.len > 0 ? in_domain : json_get_text(page, "ack_prefix");
     struct nats_message m;
     question_confirm("%s message %lld of %.*s", action, seq, CLI_S(consumer_label()));
@@ -325,7 +325,7 @@ void run_skip(void)
     end_message(SLICE_LIT(UNFINISHED_SKIP), "skip, and so let a work queue or interest stream remove,");
 }
 
-void run_dead_letter(void)
+void run_dead_letter_command(void)
 {
     end_message(cli_format(UNFINISHED_DEAD_LETTER " %s",
                            flag_given("reason") ? flag_text("reason") : "given up by a command"),

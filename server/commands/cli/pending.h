@@ -6,9 +6,9 @@
 #include "server/commands/cli/cli.h"
 
 /* Returns a sentence about the consumer's oldest unfinished message. It is empty if there is none, or if the
- * user or the server does not allow the list. */
+ * user or the server cannot list such messages. */
 slice pending_describe_oldest(slice stream, slice consumer);
-/* Returns a JSON array of sentences about what holds up the consumer with this info. */
-slice pending_describe_blockers(slice info);
+/* Returns a JSON array of sentences that explain what blocks the consumer. `info` is the consumer's info. */
+slice pending_explain_consumer_stall(slice info);
 
 #endif

@@ -33,7 +33,7 @@ slice consumer_api_request(const char *verb, slice body)
     return api_call(what, cli_format("CONSUMER.%s.%s.%s", verb, operand(0), operand(1)), body);
 }
 
-struct puller puller_open(void)
+struct puller puller_open_for_consumer(void)
 {
     struct puller p = {.config = json_get(consumer_api_request("INFO", SLICE_EMPTY), "config")};
     struct json_walk groups = json_walk_of(json_get(p.config, "priority_groups"));
@@ -50,7 +50,7 @@ struct puller puller_open(void)
     return p;
 }
 
-static void run_undo_hook_and_close_puller(void)
+static void undo_and_unpin_before_exit(void)
 {
     if (open_puller.undo != NULL)
         open_puller.undo();
@@ -60,12 +60,12 @@ static void run_undo_hook_and_close_puller(void)
 void puller_set_undo_hook(void (*undo)(void))
 {
     open_puller.undo = undo;
-    interrupt_undo_with(undo != NULL || open_puller.may_be_pinned ? run_undo_hook_and_close_puller : NULL);
+    interrupt_undo_with(undo != NULL || open_puller.may_be_pinned ? undo_and_unpin_before_exit : NULL);
     interrupt_check();
 }
 
-/* Returns when the next short wait toward `end` ends. A signal takes effect only between such waits. */
-static int64_t end_of_next_wait(int64_t end)
+/* Returns the deadline of the next wait, at most `end`. Signals are checked only between waits. */
+static int64_t next_wait_deadline(int64_t end)
 {
     interrupt_check();
     return open_puller.may_be_pinned && end - cli_now() > SIGNAL_POLL ? cli_now() + SIGNAL_POLL : end;
@@ -74,13 +74,13 @@ static int64_t end_of_next_wait(int64_t end)
 void puller_sleep(int64_t ns)
 {
     for (const int64_t end = api_sum(cli_now(), ns); cli_now() < end;)
-        connection_sleep(end_of_next_wait(end) - cli_now());
+        connection_sleep(next_wait_deadline(end) - cli_now());
 }
 
 static bool await_delivery(struct nats_message *m, int64_t end)
 {
     while (cli_now() < end) {
-        if (connection_next(m, end_of_next_wait(end)) && m->sid != CONNECTION_INBOX_SID)
+        if (connection_next(m, next_wait_deadline(end)) && m->sid != CONNECTION_INBOX_SID)
             return true;
     }
     return false;

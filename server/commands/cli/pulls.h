@@ -1,7 +1,7 @@
-/* pulls.h: takes single messages from the consumer that the first two operands name.
+/* pulls.h: pulls single messages from the consumer that the first two operands name.
  *
- * A process has one puller, which lives until it exits. The functions fail as api.h does. A failure or a
- * signal gives up the pin of a priority group. */
+ * A process has one puller, which lives until it exits. An error ends the process (api.h). After an error or
+ * a signal, the puller first unpins itself from its priority group. */
 #ifndef SERVER_CLI_PULLS_H
 #define SERVER_CLI_PULLS_H
 
@@ -16,15 +16,15 @@ struct puller {
 };
 
 slice consumer_label(void);
-/* Sends a request about the consumer of the first two operands, and fails on an error. */
+/* Sends $JS.API.CONSUMER.<verb> for the stream and consumer on the command line. Fails on an error. */
 slice consumer_api_request(const char *verb, slice body);
 
-struct puller puller_open(void);
+struct puller puller_open_for_consumer(void);
 /* Pulls one message, and repeats the pull during an election. Returns false if none came within `wait`. */
 bool puller_next(struct puller *, struct nats_message *);
-/* Gives up the puller's pin of a priority group, so that other clients need not wait for its timeout. */
+/* Unpins the puller from its priority group, so that other clients need not wait for the pin to time out. */
 void puller_close(void);
-/* Works like interrupt_undo_with, but the puller's own cleanup still runs too. */
+/* Sets a function that runs before puller_close if a failure or a signal ends the process. */
 void puller_set_undo_hook(void (*undo)(void));
 /* Waits, unless a signal ends the process. */
 void puller_sleep(int64_t ns);

@@ -30,7 +30,7 @@ static slice read_account(const char *name)
     if (access(path, F_OK) != 0)
         cli_fail(CLI_NOT_FOUND, "there is no account %s: %s is missing", name, path);
     const slice text = jwt_in_file(cli_read_file(path, JWT_MAX), NULL);
-    secret_refuse_seed(text, path);
+    secret_fail_if_text_has_seed(text, path);
     return text;
 }
 

@@ -1,8 +1,8 @@
 /* question.h: asks the user before a command destroys something.
  *
- * --force skips the question, except on a terminal when an environment variable overrides the context named
- * by --context (settings.h). If that variable names another server or user, the command fails instead,
- * because it would destroy something elsewhere than the command line says. */
+ * --force skips the question. If an environment variable overrides part of the --context (settings.h), a user
+ * on a terminal is asked anyway. If that variable names another server or user, the command fails even with
+ * --force, because it would act on another account than the command line says. */
 #ifndef SERVER_CLI_QUESTION_H
 #define SERVER_CLI_QUESTION_H
 

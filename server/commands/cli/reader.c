@@ -25,7 +25,7 @@ struct reader {
     int batch;                   /* The number of messages in one pull request. */
     int64_t active;              /* the time of the last message */
     uint64_t delivered;          /* The number of messages that the current consumer has delivered. */
-    int64_t left;                /* With ends_as_begun, the number of messages that are still to be read. */
+    int64_t left;                /* If the reader ignores later messages, how many are still to be read. */
     uint64_t next; /* The stream sequence at which the next consumer must start, or 0 to start by `policy`. */
 };
 

@@ -25,8 +25,8 @@ struct reader_options {
     int64_t idle; /* above 0: a reader that follows ends after this time without a message */
     bool headers_only;
     bool follows; /* The reader waits for new messages instead of ending after the stored ones. */
-    /* The reader ends after the messages that were stored when it began, however fast others arrive. A reader
-     * of each subject's last message does not set this, and ends in its own way (reader_lasts.c). */
+    /* Stop after the messages that were stored when the reading began, even if more arrive. A reader of each
+     * subject's last message leaves this unset (see reader_lasts.c). */
     bool ends_as_begun;
     /* Called for each message, in a memory scope of its own. Returns false to stop. */
     bool (*each)(void *ctx, const struct nats_message *m, const struct codec_ack_reply *place);

@@ -57,8 +57,9 @@ static int64_t last_sequence_of(const struct reader_options *o, slice subject)
 static void start(struct position *p, slice info, const char *policy, int64_t sequence)
 {
     int64_t end = json_get_int(info, "state.last_seq"),
-            last =
-                strcmp(policy, "last") == 0 ? gets_last_sequence(p->o->stream, p->o->filter, p->o->what) : 0;
+            last = strcmp(policy, "last") == 0
+                       ? gets_request_last_sequence(p->o->stream, p->o->filter, p->o->what)
+                       : 0;
     p->created = json_get_time(info, "created");
     p->end = end;
     p->lasts_to = strcmp(policy, "last_per_subject") == 0 ? end : 0;
@@ -69,8 +70,8 @@ static void start(struct position *p, slice info, const char *policy, int64_t se
                   : strcmp(policy, "by_start_time") != 0;
 }
 
-struct nats_message reader_message_of(const struct reader_options *o, slice stored,
-                                      struct codec_ack_reply *place)
+struct nats_message reader_parse_message(const struct reader_options *o, slice stored,
+                                         struct codec_ack_reply *place)
 {
     *place = (struct codec_ack_reply){.stream_seq = (uint64_t)json_get_int(stored, "seq"),
                                       .timestamp = json_get_time(stored, "time")};
@@ -91,7 +92,7 @@ static bool deliver_next_message(struct position *p, bool *done)
     if (seq < 1 || seq < p->next || (o->ends_as_begun && seq > p->end))
         return false;
     struct codec_ack_reply place;
-    const struct nats_message m = reader_message_of(o, stored, &place);
+    const struct nats_message m = reader_parse_message(o, stored, &place);
     p->next = api_sum(seq, 1);
     p->active = cli_now();
     if (seq >= p->lasts_to || last_sequence_of(o, m.subject) == seq)
@@ -113,9 +114,9 @@ static bool check_stream(struct position *p)
     return p->lasts_to < p->next + (p->next == 0) && consumer_is_harmless(p->o, info);
 }
 
-/* Returns whether the user lacks the permission for message gets. Fails unless reading through a consumer is
- * known to remove nothing. Clients can ack messages between the counts of the stream and of its consumers, so
- * those are compared several times. */
+/* Returns true if the user may not get messages, and so must read through a consumer. Fails if reading might
+ * remove messages. It cannot in an interest stream whose other consumers still need every message. That is
+ * judged by comparing two counts, and retried, because acks can arrive between their requests. */
 static bool must_use_consumer(const struct reader_options *o, slice info)
 {
     if (optional_stream_request(o, "STREAM.MSG.GET", SLICE_LIT("{\"seq\":1}")).len > 0)
@@ -140,7 +141,7 @@ bool reader_run_by_gets(struct reader_options *o)
     /* The user may not read the stream's info, so the last sequence is taken from the last message. */
     if (info.len == 0)
         info = cli_format("{\"state\":{\"last_seq\":%lld}}",
-                          (long long)gets_last_sequence(o->stream, SLICE_LIT(">"), o->what));
+                          (long long)gets_request_last_sequence(o->stream, SLICE_LIT(">"), o->what));
     if (o->follows && slice_eq_str(json_get_text(info, "config.retention"), "workqueue"))
         cli_note("%.*s is a work queue, so a message that a worker finishes at once is not shown",
                  CLI_S(o->what));

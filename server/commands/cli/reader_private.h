@@ -9,12 +9,12 @@
  * updates. */
 bool reader_run_by_gets(struct reader_options *);
 
-/* Works like reader_run, but without the special handling of reader_read_last_per_subject. */
+/* Reads the messages in stream order. Unlike reader_run, it never calls reader_read_last_per_subject. */
 void reader_run_in_order(const struct reader_options *);
-/* Reads the last message of each subject, for a reader that does not follow. */
+/* Reads the last message of each subject, without waiting for new messages. */
 void reader_read_last_per_subject(const struct reader_options *);
-/* Returns the message of a reply to a message get, and sets its place. */
-struct nats_message reader_message_of(const struct reader_options *, slice stored,
-                                      struct codec_ack_reply *place);
+/* Converts the JSON message of a message get, and sets its sequence and timestamp in *place. */
+struct nats_message reader_parse_message(const struct reader_options *, slice stored,
+                                         struct codec_ack_reply *place);
 
 #endif

@@ -82,7 +82,7 @@ slice secret_read(const char *source, const char *what)
     return cli_read_file(source, SECRET_MAX);
 }
 
-void secret_refuse_seed(slice text, const char *what)
+void secret_fail_if_text_has_seed(slice text, const char *what)
 {
     struct nkey_seed seed;
     for (size_t at = 0; at + CODEC_NKEY_SEED <= text.len; at++) {

@@ -17,7 +17,7 @@ slice secret_read(const char *source, const char *what);
 /* Returns the source for an error message. That is a description if the source is itself a secret, as when
  * the contents of a file were given in place of its path. */
 const char *secret_shown(const char *source, const char *what);
-void secret_refuse_seed(slice text, const char *what);
+void secret_fail_if_text_has_seed(slice text, const char *what);
 /* Fails unless the source can be a path. */
 void secret_need_path(const char *source, const char *what);
 

@@ -210,9 +210,9 @@ static const char *without_replaced_logins(const struct settings *s, slice conte
     return s->urls;
 }
 
-/* A variable that only completes the login, such as a password or a token beside credentials, is no override.
- */
-static bool variable_overrides_server_or_user(slice context, const char *key)
+/* Returns whether an environment variable that sets the context key `key` replaces the context's server or
+ * user. A password, or a token beside a creds file, replaces neither, because it only completes the login. */
+static bool env_var_overrides_server_or_user(slice context, const char *key)
 {
     if (names_have("url cert", slice_str(key)))
         return json_get_text(context, key).len > 0;
@@ -222,10 +222,10 @@ static bool variable_overrides_server_or_user(slice context, const char *key)
            context_has_any(context, SLICE_LIT("user token token_file creds nkey user_jwt user_seed"));
 }
 
-/* Warns of environment variables that direct the command to another server or account than the context's, and
- * records in `s` whether --context named that context. A variable that only supplies what the context lacks
- * is no override if it is a password, or if the context is just the selected one. */
-static void note_overrides(struct settings *s, slice context)
+/* Warns of environment variables that override the context's server or login, and records the overrides in
+ * `s` if --context was given. A password counts as an override only if the context has a password. Without
+ * --context, a server or a login likewise counts only if the context has one. */
+static void warn_of_context_overrides(struct settings *s, slice context)
 {
     const struct url_login in_url = url_login_first(json_get_text(context, "url"));
     if (in_url.user.len > 0)
@@ -260,7 +260,7 @@ static void note_overrides(struct settings *s, slice context)
         names = cli_format("%.*s%s%s", CLI_S(names), count++ > 0 ? ", " : "", all[i].variable);
         server = server || i == 0;
         s->leaves_context =
-            s->leaves_context || (is_named && variable_overrides_server_or_user(context, all[i].key));
+            s->leaves_context || (is_named && env_var_overrides_server_or_user(context, all[i].key));
     }
     if (count > 0)
         cli_note("%.*s %s the %s of the context %s", CLI_S(names), count == 1 ? "overrides" : "override",
@@ -305,7 +305,7 @@ const struct settings *settings_get(void)
     if (s.timeout <= 0)
         cli_fail(CLI_USAGE, "the timeout must be above 0");
     s.urls = setting("server", "NATS_URL", context, "url");
-    note_overrides(&s, context);
+    warn_of_context_overrides(&s, context);
     s.urls = without_replaced_logins(&s, context);
     if (settings_variable("NATS_SOCKS_PROXY") != NULL)
         cli_note("warning: midge does not support NATS_SOCKS_PROXY, and connects directly");

@@ -19,7 +19,8 @@ struct settings {
     /* The prefix was given directly instead of as a domain, so it may lead to another account. */
     bool api_imported;
     bool tls_first;
-    /* An environment variable replaces or supplies the server or the login of the --context. */
+    /* An environment variable sets the --context's server or a part of its login, perhaps only the password.
+     */
     bool overrides_context;
     /* An environment variable names another server or user than the --context does. */
     bool leaves_context;

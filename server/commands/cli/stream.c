@@ -294,7 +294,7 @@ static void warn_of_inherited_denials(const char *name, slice config)
 static void run_copy(void)
 {
     const char *from = operand_name(0, "stream"), *name = operand_name(1, "stream");
-    slice original = stream_config_before_sealing(json_get(info_of(from), "config"));
+    slice original = stream_config_undo_sealing(json_get(info_of(from), "config"));
     slice config = with_flags(config_file_read_stream_config(inherited_config(original)));
     bool copies = json_item_count(json_get(config, "sources")) > 0 || json_get(config, "mirror").len > 0;
     if (json_item_count(json_get(config, "subjects")) > 0 &&
@@ -411,9 +411,9 @@ static slice get_stream_message_or_empty(const char *name, slice request)
                                               : json_get(api_check(reply, stream_label(name)), "message");
 }
 
-/* Message gets need no consumer, so this takes nothing from a work queue. A single get finds the start, and
- * reports errors. The view ends with the last message that existed when it began: a server audits each get
- * that misses, so a view of those audits would otherwise feed itself. */
+/* Uses message gets, which remove nothing from a work queue. The first get finds the start and reports
+ * errors. The view ends at the last message that existed when it began. Otherwise a view of a stream of API
+ * audit events would never end, because a failed get adds such an event. */
 static void run_view(void)
 {
     const char *name = operand_name(0, "stream");
@@ -423,7 +423,7 @@ static void run_view(void)
     if (operand(1) != NULL)
         count = operand_number(1, "COUNT");
     connection_enable_reconnect(); /* The server closes the connection while a pager blocks the output. */
-    const int64_t last = gets_last_sequence(name, filter, stream_label(name));
+    const int64_t last = gets_request_last_sequence(name, filter, stream_label(name));
     for (bool more = last > 0; more && seq <= last;) {
         struct arena *outer = cli_scope_begin();
         const slice message = get_stream_message_or_empty(
@@ -472,7 +472,7 @@ static void run_rmm(void)
     enum { API_SEQUENCE_NOT_FOUND = 10043 };
     const char *name = operand_name(0, "stream");
     long long seq = operand_number(1, "SEQUENCE");
-    const struct held_job job = held_message_of_dead_letter(name, seq);
+    const struct held_job job = held_find_original_of_dead_letter(name, seq);
     question_confirm("delete message %lld of stream %s%s", seq, name,
                      job.seq > 0 ? ", and release the job of this dead letter if it is held" : "");
     slice reply = api_try(cli_format("STREAM.MSG.DELETE.%s", name), cli_format("{\"seq\":%lld}", seq));
@@ -483,7 +483,7 @@ static void run_rmm(void)
     api_check(reply, stream_label(name));
     output_line("Message %lld of stream %s was deleted", seq, name);
     if (job.seq > 0)
-        held_message_release(job);
+        held_send_release_request(job);
 }
 
 static void run_edit(void)

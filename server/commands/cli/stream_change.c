@@ -42,13 +42,14 @@ static void check_settings(slice title, slice before, slice after)
         cli_fail(CLI_FAILED, "%.*s: %.*s", CLI_S(title), CLI_S(why));
 }
 
-slice stream_config_for_creation(slice config)
+slice stream_drop_stale_mirror_direct(slice config)
 {
     return json_get(config, "mirror").len > 0 ? config : json_set(config, "mirror_direct", SLICE_EMPTY);
 }
 
-/* Undoes the discard new that sealing sets, which an unsealed stream with counters or schedules refuses. */
-slice stream_config_before_sealing(slice config)
+/* Sealing sets discard to "new", which an unsealed stream with counters or schedules may not have. So the
+ * result omits `discard` for such a stream. */
+slice stream_config_undo_sealing(slice config)
 {
     if (json_get_bool(config, "sealed") &&
         (json_get_bool(config, "allow_msg_counter") || json_get_bool(config, "allow_msg_schedules")))
@@ -58,8 +59,8 @@ slice stream_config_before_sealing(slice config)
 
 slice stream_create(slice title, slice config)
 {
-    config = metadata_apply_pin_flag(flag_given("allow-mirror-direct") ? config
-                                                                       : stream_config_for_creation(config));
+    config = metadata_apply_pin_option(
+        flag_given("allow-mirror-direct") ? config : stream_drop_stale_mirror_direct(config));
     check_settings(title, SLICE_EMPTY, config);
     stream_confirm_creation("create", title, config, SLICE_EMPTY);
     slice info = api_try(cli_format("STREAM.CREATE.%.*s", CLI_S(json_get_text(config, "name"))), config);
@@ -71,7 +72,7 @@ slice stream_send_update(slice title, slice info, slice after)
 {
     slice before = json_get(info, "config");
     const char *name = cli_str(json_get_text(before, "name"));
-    after = metadata_apply_pin_flag(copies_add_subjects_on_promotion(before, after));
+    after = metadata_apply_pin_option(copies_add_subjects_if_mirror_ends(before, after));
     /* Keep the present mirror_direct, which follows the origin's setting. */
     if (json_get(after, "mirror").len > 0 && json_get(after, "mirror_direct").len == 0)
         after = json_set(after, "mirror_direct", json_get(before, "mirror_direct"));
@@ -92,13 +93,13 @@ slice stream_send_update(slice title, slice info, slice after)
         for (bool asks = true; asks && risks_confirm(&risks, "change", title, RISKS_STOP);) {
             const struct risks confirmed = risks;
             risks = risks_of_stream(&changes, api_check_unchanged(name, NULL, before));
-            asks = risks_have_grown(&confirmed, &risks, title);
+            asks = risks_exceed_confirmed(&confirmed, &risks, title);
         }
     }
     const slice updated =
         api_call(title, cli_format("STREAM.UPDATE.%s", name), metadata_blank_removed_settings(before, after));
-    if (copies_promotion_needs_republish(before, after))
-        (void)adopt_promoted_mirror_entries(name);
+    if (copies_must_republish_former_mirror(before, after))
+        (void)adopt_move_entries_to_own_subjects(name);
     return updated;
 }
 

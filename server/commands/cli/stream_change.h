@@ -8,16 +8,16 @@
 
 #include "server/commands/cli/cli.h"
 
-/* Prompts or warns if the sources of a new stream would take messages out of a queue. `verb` names the
- * command. `state` is that of the backup with which the stream begins, or empty. */
+/* Prompts or warns if a new stream's sources would remove messages from a work queue or interest stream.
+ * `verb` names the command. `state` is that of the backup with which the stream begins, or empty. */
 void stream_confirm_creation(const char *verb, slice title, slice config, slice state);
 /* Returns why the server would store and ignore a `midge.` setting that is new in `after`, or an empty slice.
  */
 slice stream_ignored_setting(slice before, slice after);
-/* Removes mirror_direct, which a promoted mirror keeps, but a new stream cannot have. */
-slice stream_config_for_creation(slice config);
+/* Removes mirror_direct unless the stream is a mirror. A former mirror keeps it, but a create refuses it. */
+slice stream_drop_stale_mirror_direct(slice config);
 /* Returns a configuration that a sealed stream may have had before it was sealed. */
-slice stream_config_before_sealing(slice config);
+slice stream_config_undo_sealing(slice config);
 /* Creates the stream, and returns its info. */
 slice stream_create(slice title, slice config);
 /* Shows the changes from the configuration in `info` to `after`, and makes them. Returns the new info, or an

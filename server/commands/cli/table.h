@@ -1,8 +1,9 @@
 /* table.h: declares each command of `midge` and each connection option, once.
  *
  * main_cli.c expands these lists into the tables that give parsing, help, the man page and completion. The
- * server's program expands only their texts, to hand a command to its tool (server/config/tool_names.c). A
- * group's subcommands are declared in the file that implements them. arguments.h explains the columns. */
+ * server binary uses only the names, to recognize the commands that it passes on
+ * (server/config/tool_names.c). A group's subcommands are declared in the file that implements them.
+ * arguments.h explains the columns. */
 #ifndef SERVER_CLI_TABLE_H
 #define SERVER_CLI_TABLE_H
 

@@ -62,19 +62,19 @@ const struct tier_listing *tier_list_selected_streams(void)
 }
 
 const struct command tier_commands[] = {
-    {"ls list", "[STREAM]", tier_run_ls, bucket_flags, ls_flags, "List the streams in a tier.", NULL},
-    {"verify", "[STREAM]", tier_run_verify, bucket_flags, verify_flags,
+    {"ls list", "[STREAM]", tier_run_ls_command, bucket_flags, ls_flags, "List the streams in a tier.", NULL},
+    {"verify", "[STREAM]", tier_run_verify_command, bucket_flags, verify_flags,
      "Download the objects of streams, and check them.", NULL},
-    {"recover", "STREAM", tier_run_recover, bucket_flags, recover_flags,
+    {"recover", "STREAM", tier_run_recover_command, bucket_flags, recover_flags,
      "Create a lost stream from its objects in the tier.", NULL},
-    {"take-over", "STREAM", tier_run_take_over, force_flags, NULL,
+    {"take-over", "STREAM", tier_run_take_over_command, force_flags, NULL,
      "Make a recovered, moved or read-only stream the owner of its objects.", NULL},
-    {"reclaim", "STREAM", tier_run_reclaim, force_flags, NULL,
+    {"reclaim", "STREAM", tier_run_reclaim_command, force_flags, NULL,
      "Delete a stream's removed data without the grace period.", NULL},
-    {"prune", "[STREAM]", tier_run_prune, bucket_flags, prune_flags,
+    {"prune", "[STREAM]", tier_run_prune_command, bucket_flags, prune_flags,
      "Delete the objects of deleted streams, and those that no stream names.", NULL},
-    {"skip", "STREAM SEQUENCE", tier_run_skip, force_flags, NULL, "Give up a segment whose object is lost.",
-     NULL},
-    {"init", "", tier_run_init, bucket_flags, NULL, "Accept an empty directory as the tier.", NULL},
+    {"skip", "STREAM SEQUENCE", tier_run_skip_command, force_flags, NULL,
+     "Give up a segment whose object is lost.", NULL},
+    {"init", "", tier_run_init_command, bucket_flags, NULL, "Accept an empty directory as the tier.", NULL},
     COMMANDS_END,
 };

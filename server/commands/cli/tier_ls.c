@@ -18,7 +18,7 @@ const char *tier_checkpoint_state_name(const struct listed_stream *s, const stru
                                         : "current";
 }
 
-const char *tier_why_no_checkpoint(const struct listed_stream *s)
+const char *tier_explain_no_checkpoint(const struct listed_stream *s)
 {
     return tier_is_being_deleted(s) ? "its objects are being deleted" : "it has no checkpoint";
 }
@@ -43,7 +43,8 @@ static slice describe(const struct listed_stream *s, const struct listed_checkpo
     codec_json_put_uint(&w, "objects", objects);
     codec_json_put_uint(&w, "object_bytes", stored);
     if (c == NULL) {
-        codec_json_put_string(&w, "problem", slice_str(k != NULL ? k->problem : tier_why_no_checkpoint(s)));
+        codec_json_put_string(&w, "problem",
+                              slice_str(k != NULL ? k->problem : tier_explain_no_checkpoint(s)));
     } else {
         codec_json_put_uint(&w, "messages", c->manifest.msgs);
         codec_json_put_uint(&w, "bytes", c->manifest.bytes);
@@ -75,7 +76,7 @@ static void add_row(struct output_table *table, struct codec_json_writer *all, s
 
 #define COLUMNS "Account,Stream,ID,Messages,Last sequence,Objects,Size,Checkpoint,State"
 
-void tier_run_ls(void)
+void tier_run_ls_command(void)
 {
     const struct tier_listing *l = tier_list_selected_streams();
     bool every = flag_on("checkpoints");
@@ -119,7 +120,7 @@ void tier_print_checkpoint(const struct listed_stream *s, const struct listed_ch
                     tier_checkpoint_state_name(s, k));
 }
 
-void tier_print_histories(const struct listed_stream *s)
+void tier_print_diverged_checkpoints(const struct listed_stream *s)
 {
     if (s->heads == NULL || s->heads->next == NULL)
         return;

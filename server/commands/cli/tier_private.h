@@ -25,23 +25,23 @@ extern const char *tier_implied_id;
 /* ---- tier_ls.c ---- */
 
 const char *tier_checkpoint_state_name(const struct listed_stream *s, const struct listed_checkpoint *k);
-const char *tier_why_no_checkpoint(const struct listed_stream *s);
-void tier_run_ls(void);
+const char *tier_explain_no_checkpoint(const struct listed_stream *s);
+void tier_run_ls_command(void);
 void tier_print_checkpoint(const struct listed_stream *s, const struct listed_checkpoint *k);
-void tier_print_histories(const struct listed_stream *s);
+void tier_print_diverged_checkpoints(const struct listed_stream *s);
 
 /* ---- tier_upkeep.c ---- */
 
-void tier_run_verify(void);
+void tier_run_verify_command(void);
 void tier_require_writable(const struct tier_listing *l);
 /* The bucket is listed again after the prompt, because a stream may have been recovered meanwhile. */
-void tier_run_prune(void);
-void tier_run_init(void);
+void tier_run_prune_command(void);
+void tier_run_init_command(void);
 
 /* ---- tier_running.c ---- */
 
-slice tier_stream_info(const char *name);
-slice tier_config_without_command_metadata(slice config);
+slice tier_request_stream_info(const char *name);
+slice tier_strip_commands_from_config(slice config);
 /* Removes the recovery's metadata keys from the stream. They are pinned, so that no application's update ends
  * the recovery, and only an update that unpins removes them. `former` is the configuration with the pin and
  * the seal that the stream should have afterwards. */
@@ -50,14 +50,14 @@ void tier_end_recovery(const char *name, slice former);
  * `number`, and removes the key. Fails if the tier keeps reporting a problem, or after `timeout`. */
 void tier_send_command_via_metadata(const char *name, const char *path, int64_t number,
                                     bool (*is_done)(const char *name, int64_t), int64_t timeout);
-void tier_run_take_over(void);
-void tier_run_reclaim(void);
+void tier_run_take_over_command(void);
+void tier_run_reclaim_command(void);
 bool tier_is_skipped_message_gone(const char *name, int64_t seq);
-void tier_run_skip(void);
+void tier_run_skip_command(void);
 
 /* ---- tier_recover.c ---- */
 
-void tier_run_recover(void);
+void tier_run_recover_command(void);
 
 /* ---- tier.c ---- */
 

@@ -60,9 +60,9 @@ static const struct listed_stream *origin_of_restored(const struct tier_listing 
     return count == 1 ? origin : NULL;
 }
 
-/* Returns whether a stream was recovered from this one, got new messages and was deleted, while this one got
- * none since. The bucket does not say whether that stream was a test or the real successor. */
-static bool has_deleted_recovered_copy(const struct listed_stream *s)
+/* Returns whether another stream was recovered from this stream's objects, got new messages and was deleted,
+ * while this stream got none. The bucket does not show whether that was a test or the real successor. */
+static bool was_recovered_copy_deleted(const struct listed_stream *s)
 {
     for (const struct listed_checkpoint *k = s->heads; k != NULL; k = k->next) {
         const struct manifest *m = &k->c.manifest;
@@ -100,9 +100,9 @@ static struct choice choose_current(const struct tier_listing *l, const char *na
                  "the tier has %zu streams %s: choose with --account or --id, which `midge tier ls` shows",
                  l->count, name);
     if (s->heads == NULL)
-        cli_fail(CLI_FAILED, "stream %s: %s", name, tier_why_no_checkpoint(s));
-    if (s->current == NULL || has_deleted_recovered_copy(s)) {
-        tier_print_histories(s);
+        cli_fail(CLI_FAILED, "stream %s: %s", name, tier_explain_no_checkpoint(s));
+    if (s->current == NULL || was_recovered_copy_deleted(s)) {
+        tier_print_diverged_checkpoints(s);
         cli_fail(CLI_USAGE, "stream %s has more than one history: choose with --checkpoint", name);
     }
     return (struct choice){s, s->current};
@@ -174,8 +174,7 @@ static void create(struct choice c, const char *name)
     const struct listed_checkpoint *k = c.checkpoint;
     slice origin =
         cli_format("%s/%s/%016llx", location_of(c), k->name, (unsigned long long)k->c.manifest.uploaded);
-    slice config =
-        tier_config_without_command_metadata(json_set(flags_apply(k->c.config), "sealed", SLICE_EMPTY));
+    slice config = tier_strip_commands_from_config(json_set(flags_apply(k->c.config), "sealed", SLICE_EMPTY));
     config = json_set(config, PIN_PATH, SLICE_LIT("\"true\""));
     config = flag_on("anywhere") ? json_set(config, "placement", SLICE_EMPTY) : config;
     config = flag_on("read-only") ? json_set(config, READ_ONLY_PATH, SLICE_LIT("\"true\"")) : config;
@@ -213,7 +212,7 @@ static bool recovery_has_begun(struct choice c, const char *name)
 static bool await_checkpoint_loaded(struct choice c, const char *name, bool may_repeat)
 {
     for (int64_t began = cli_now();; cli_sleep(NS_PER_SECOND / 10)) {
-        slice info = tier_stream_info(name), tier = json_get(info, "state.midge_tier"),
+        slice info = tier_request_stream_info(name), tier = json_get(info, "state.midge_tier"),
               problem = json_get_text(tier, "problem");
         if (slice_eq_str(json_get_text(tier, "prefix"), c.stream->prefix))
             return true;
@@ -248,7 +247,7 @@ static void require_same_user(const struct tier_listing *l, struct choice c)
                  (unsigned)st.st_uid);
 }
 
-/* Returns whether the error says that the stream is neither running nor waiting for its servers. */
+/* Returns whether the error in `info` rules out that the stream is running or waiting for its servers. */
 static bool is_stream_missing_or_damaged(slice info)
 {
     return api_error(info) == API_STREAM_NOT_FOUND ||
@@ -354,7 +353,7 @@ static void warn_of_expiry(const struct checkpoint *c)
                  "keeps them");
 }
 
-void tier_run_recover(void)
+void tier_run_recover_command(void)
 {
     enum { ATTEMPTS = 3 };
     const char *name = operand_name(0, "stream");
@@ -366,7 +365,7 @@ void tier_run_recover(void)
     if (flag_on("replace"))
         remove_existing(c, name, &consumers);
     bool exists = recovery_has_begun(c, name);
-    tier_print_histories(c.stream);
+    tier_print_diverged_checkpoints(c.stream);
     if (!exists && !flag_on("read-only") && !flag_on("replace") && !question_is_skipped()) {
         question_confirm("recover stream %s, which stops the uploads of the old stream", name);
         c = choose_checkpoint(name);
@@ -382,7 +381,7 @@ void tier_run_recover(void)
                                            tier_is_skipped_message_gone, WAIT);
     }
     size_t consumer_count = consumers_create(name, consumers, (int64_t)m->uploaded);
-    slice info = tier_stream_info(name);
+    slice info = tier_request_stream_info(name);
     tier_end_recovery(name, c.checkpoint->c.config);
     replaced_drop();
     output_line(

@@ -1,4 +1,4 @@
-/* The commands that reach a running stream through its metadata: `take-over`, `reclaim` and `skip`. */
+/* `midge tier take-over`, `reclaim` and `skip`, which instruct a running stream by updating its metadata. */
 #include "server/commands/cli/tier_private.h"
 
 #include "base/array.h"
@@ -10,7 +10,7 @@
 
 #include <unistd.h>
 
-slice tier_stream_info(const char *name)
+slice tier_request_stream_info(const char *name)
 {
     return api_check(api_try_through_outage(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY),
                      cli_format("stream %s", name));
@@ -18,7 +18,7 @@ slice tier_stream_info(const char *name)
 
 static slice tier_of(const char *name)
 {
-    return json_get(tier_stream_info(name), "state.midge_tier");
+    return json_get(tier_request_stream_info(name), "state.midge_tier");
 }
 
 static slice running_tier(const char *name)
@@ -34,7 +34,7 @@ static void update(const char *name, slice config)
     api_call(cli_format("stream %s", name), cli_format("STREAM.UPDATE.%s", name), config);
 }
 
-slice tier_config_without_command_metadata(slice config)
+slice tier_strip_commands_from_config(slice config)
 {
     static const char *const paths[] = {RECOVER_PATH, READ_ONLY_PATH, TAKE_OVER_PATH, RECLAIM_PATH,
                                         SKIP_PATH};
@@ -50,7 +50,7 @@ static slice metadata_of(slice config, const char *key)
 
 void tier_end_recovery(const char *name, slice former)
 {
-    slice config = tier_config_without_command_metadata(json_get(tier_stream_info(name), "config"));
+    slice config = tier_strip_commands_from_config(json_get(tier_request_stream_info(name), "config"));
     update(name, json_set(config, PIN_PATH, SLICE_LIT("\"false\"")));
     update(name, json_set(json_set(config, PIN_PATH, metadata_of(former, JS_PIN_KEY)), "sealed",
                           json_get(former, "sealed")));
@@ -61,14 +61,14 @@ void tier_send_command_via_metadata(const char *name, const char *path, int64_t 
 {
     bool done;
     slice value = cli_format("\"%lld\"", (long long)number), problem = SLICE_EMPTY;
-    update(name, json_set(json_get(tier_stream_info(name), "config"), path, value));
+    update(name, json_set(json_get(tier_request_stream_info(name), "config"), path, value));
     for (int64_t began = cli_now();
          !(done = is_done(name, number)) && cli_now() - began < (problem.len > 0 ? WAIT / 4 : timeout);) {
         cli_sleep(NS_PER_SECOND / 20 + (cli_now() - began) / 20);
         problem = json_get_text(tier_of(name), "problem");
         began = slice_eq_str(problem, TIER_INSPECTING_TEXT) ? cli_now() : began;
     }
-    update(name, json_set(json_get(tier_stream_info(name), "config"), path, SLICE_EMPTY));
+    update(name, json_set(json_get(tier_request_stream_info(name), "config"), path, SLICE_EMPTY));
     if (!done)
         cli_fail(CLI_FAILED, "stream %s %.*s", name,
                  CLI_S(problem.len > 0 ? problem : SLICE_LIT("has not done that; see its leader's log")));
@@ -92,13 +92,13 @@ static void await_checkpoint(const char *name)
     }
 }
 
-void tier_run_take_over(void)
+void tier_run_take_over_command(void)
 {
     const char *name = operand_name(0, "stream");
     slice tier = running_tier(name);
     question_confirm(
         "make stream %s the only owner of its objects, and give up what any other copy has added", name);
-    slice config = json_get(tier_stream_info(name), "config");
+    slice config = json_get(tier_request_stream_info(name), "config");
     if (metadata_of(config, TIER_RECOVER_KEY).len > 0) /* `recover` was interrupted. */
         tier_end_recovery(name, config);
     tier_send_command_via_metadata(name, TAKE_OVER_PATH, json_get_int(tier, "recoveries") + 1, has_taken_over,
@@ -113,7 +113,7 @@ static bool has_reclaimed(const char *name, int64_t)
     return json_get_int(tier_of(name), "retained_objects") == 0;
 }
 
-void tier_run_reclaim(void)
+void tier_run_reclaim_command(void)
 {
     const char *name = operand_name(0, "stream");
     slice tier = running_tier(name);
@@ -135,11 +135,11 @@ bool tier_is_skipped_message_gone(const char *name, int64_t seq)
                                             cli_format("{\"seq\":%lld}", (long long)seq))) == NO_MESSAGE;
 }
 
-void tier_run_skip(void)
+void tier_run_skip_command(void)
 {
     const char *name = operand_name(0, "stream");
     int64_t seq = operand_number(1, "sequence");
-    /* The stream may have to upload the part of the segment that its disk has. */
+    /* Use the long timeout if the stream must first upload the segment's messages that are still on disk. */
     bool uploads =
         slice_starts(json_get_text(running_tier(name), "problem"), SLICE_LIT("waits for the lost object"));
     question_confirm("give up the lost messages of the segment with sequence %lld", (long long)seq);

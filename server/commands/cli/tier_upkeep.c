@@ -69,8 +69,8 @@ static size_t verify(const struct tier_listing *l, const struct listed_stream *s
     const struct listed_checkpoint *owner = sole_owner(s);
     size_t faults = s->heads == NULL && !tier_is_being_deleted(s);
     if (s->heads == NULL)
-        output_line("%s: %s", s->prefix, tier_why_no_checkpoint(s));
-    tier_print_histories(s);
+        output_line("%s: %s", s->prefix, tier_explain_no_checkpoint(s));
+    tier_print_diverged_checkpoints(s);
     for (size_t i = 0; i < s->count; i++) {
         if (is_orphan(owner, s->objects[i].object))
             output_line("%s is not part of the stream; `midge tier prune` deletes it", s->objects[i].key);
@@ -85,7 +85,7 @@ static size_t verify(const struct tier_listing *l, const struct listed_stream *s
     return faults;
 }
 
-void tier_run_verify(void)
+void tier_run_verify_command(void)
 {
     const struct tier_listing *l = tier_list_selected_streams();
     size_t faults = 0;
@@ -175,7 +175,7 @@ static size_t prune_all(bool deletes, size_t *skipped)
     return count;
 }
 
-void tier_run_prune(void)
+void tier_run_prune_command(void)
 {
     if (flag_on("all") && (!flag_given("id") || flag_text("id")[0] == '\0'))
         cli_fail(CLI_USAGE, "--all needs --id, which `midge tier ls` shows");
@@ -190,7 +190,7 @@ void tier_run_prune(void)
         cli_fail(CLI_FAILED, "%zu stream%s not pruned", skipped, skipped == 1 ? " was" : "s were");
 }
 
-void tier_run_init(void)
+void tier_run_init_command(void)
 {
     struct bucket_error e;
     const struct tier_listing *l = tier_connect(tier_config_file());

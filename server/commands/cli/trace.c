@@ -38,22 +38,22 @@ struct trace {
     struct json_list servers; /* the trace of each server, as it has sent it */
     size_t expected;          /* the number of servers that have got the message */
     /* The next fields summarize the trace's events. */
-    slice mapped;  /* the subject after the mappings of the first server */
+    slice mapped;  /* the subject after the first server's subject mappings */
     slice refusal; /* why the first server has refused the message */
     slice rule;
     bool is_anonymous, has_import, is_dropped, is_for_server, has_denied_receiver;
     bool has_hidden_account;  /* The trace ends at an import without allow_trace. */
     size_t omitted;           /* the bytes that were cut from the body to make room for the trace's headers */
     size_t sent;              /* the size of the traced message */
-    size_t takers, uncertain; /* the number of receivers that take the message, and of those that may */
+    size_t takers, uncertain; /* how many receivers certainly get the message, and how many may */
     struct json_list stored;  /* the trace events that streams have added */
     slice stream_refusal;
 };
 
 /* ---- tracing ---- */
 
-/* An older Go server would deliver the message. */
-static void check_version(void)
+/* Fails for a server before 2.11, which would deliver the message instead of only tracing it. */
+static void require_server_with_tracing(void)
 {
     char *rest;
     const char *version = cli_str(connection_info()->version);
@@ -78,9 +78,8 @@ static void add_trace_event_to_summary(struct trace *t, slice e, bool is_first_s
         t->mapped = json_get_text(e, "to");
         t->is_dropped = t->mapped.len == 0;
     } else if (is_type(e, "si") || is_type(e, "se")) {
-        /* If the trace follows the import, its receivers have their own events. Otherwise a stream export
-         * event proves a matching subscriber, while a service import event appears even without a responder.
-         */
+        /* If the trace follows the import, the receivers behind it have their own events. Otherwise a stream
+         * export event proves that a subscriber matches, but a service import event proves no responder. */
         const bool is_hidden = !json_get_bool(e, "midge_followed");
         t->has_import = true;
         t->has_hidden_account |= is_hidden;
@@ -128,7 +127,7 @@ static slice make_trace_headers(slice inbox, bool delivers)
 }
 
 /* Sends the message, and collects the traces. Returns false if the server refuses to trace for this user. */
-static bool send_traced(struct trace *t, bool delivers)
+static bool send_traced_message(struct trace *t, bool delivers)
 {
     const slice inbox = connection_inbox();
     struct nats_message m;
@@ -150,7 +149,7 @@ static bool send_traced(struct trace *t, bool delivers)
     connection_expect_denial(true);
     connection_publish(t->subject, SLICE_EMPTY, headers, body);
     connection_flush();
-    /* A server sends the trace of a refused message before its PONG. */
+    /* The trace of a refused message arrives before the flush's PONG, so do not wait after a refusal. */
     for (const int64_t deadline = connection_deadline();
          t->servers.count < t->expected && connection_next(&m, is_denied || !t->has_inbox ? 0 : deadline);) {
         is_denied |= m.status == STATUS_DENIED;
@@ -183,7 +182,7 @@ static slice find_entry(slice list, slice subject)
     return SLICE_EMPTY;
 }
 
-/* Searches the user's permissions if the server names no entry. Returns whether they deny the publish. */
+/* Sets t->rule to the user's permission that matches the subject. Returns whether the publish is denied. */
 static bool find_denying_permission(struct trace *t, slice publish)
 {
     const slice denied = find_entry(json_get(publish, "deny"), t->mapped),
@@ -232,13 +231,14 @@ static slice describe_streams(const struct trace *t)
 }
 
 /* A Go server counts the headers of the trace against max_msg_size. */
-static bool may_exceed_only_by_trace_headers(slice e)
+static bool may_trace_headers_cause_refusal(slice e)
 {
     return !json_get_bool(e, "midge_checked") &&
            slice_eq_str(json_get_text(e, "error"), "maximum payload exceeded");
 }
 
-/* An anonymous trace's event names no stream, but only one stream of an account can capture a subject. */
+/* Returns the entry of `streams` with this name, or an empty slice. If the trace event names no stream, and
+ * the message has crossed no import, it returns the account's only matching stream. */
 static slice find_stream(const struct trace *t, slice streams, slice name)
 {
     for (struct json_walk w = json_walk_of(streams); json_next(&w);) {
@@ -248,8 +248,8 @@ static slice find_stream(const struct trace *t, slice streams, slice name)
     return SLICE_EMPTY;
 }
 
-/* Counts the streams that accept the message or may, and finds a refusal. The stream's info decides where the
- * trace cannot: an anonymous trace skips the stream's checks, and a Go server skips its limits. */
+/* Counts the streams that certainly or possibly accept the message, and records a refusal. If the trace
+ * skipped some checks (a Go server skips the limits), the outcome is predicted from the stream's info. */
 static void count_accepting_streams(struct trace *t, slice streams, bool was_delivered)
 {
     for (struct json_walk w = json_walk_of(json_list_end(&t->stored)); json_next(&w);) {
@@ -257,12 +257,12 @@ static void count_accepting_streams(struct trace *t, slice streams, bool was_del
         const slice name = info.len > 0 ? json_get_text(info, "name") : json_get_text(e, "stream");
         const bool is_exact = was_delivered || (json_get_bool(e, "midge_checked") && t->omitted == 0);
         slice why =
-            may_exceed_only_by_trace_headers(e) && !was_delivered ? SLICE_EMPTY : json_get_text(e, "error");
+            may_trace_headers_cause_refusal(e) && !was_delivered ? SLICE_EMPTY : json_get_text(e, "error");
         if (why.len == 0 && !is_exact)
             why = json_get_text(info, "refusal");
         if (why.len > 0)
             t->stream_refusal = cli_format("stream %.*s refuses the message: %.*s", CLI_S(name), CLI_S(why));
-        else if (!is_exact && (may_exceed_only_by_trace_headers(e) || !json_get_bool(info, "has_room")))
+        else if (!is_exact && (may_trace_headers_cause_refusal(e) || !json_get_bool(info, "has_room")))
             t->uncertain++;
         else
             t->takers += !json_get_bool(e, "nointerest");
@@ -337,7 +337,7 @@ static void print_event(slice e, slice *subject, size_t *subscribers)
                 CLI_S(slice_eq(json_get_text(e, "subject"), *subject) ? SLICE_EMPTY
                                                                       : part(" as ", e, "subject")),
                 json_get_bool(e, "nointerest") ? ". It drops the message, which no consumer needs" : "",
-                CLI_S(may_exceed_only_by_trace_headers(e)
+                CLI_S(may_trace_headers_cause_refusal(e)
                           ? SLICE_LIT(". With the headers of the trace, the message exceeds its max_msg_size")
                           : part(". It refuses the message: ", e, "error"))));
     } else if (is_type(e, "midge_server")) {
@@ -478,12 +478,12 @@ static slice make_report(const struct trace *t, slice user, slice streams, bool 
                     make_trace_hints(t, json_get(user, "data.permissions.publish"), was_delivered));
 }
 
-/* Returns whether the message can be delivered with trace headers, to the same effect, and be traced. */
+/* Returns whether the real delivery can be traced too, without the trace headers changing its outcome. */
 static bool can_deliver_with_trace_headers(const struct trace *t)
 {
-    enum { LONGER_BY = 2 }; /* The second trace has "false" for "true", and perhaps a longer inbox. */
+    enum { LONGER_BY = 2 }; /* Then Nats-Trace-Only is "false", not "true", and the inbox may be longer. */
     for (struct json_walk w = json_walk_of(json_list_end(&t->stored)); json_next(&w);) {
-        if (may_exceed_only_by_trace_headers(w.value))
+        if (may_trace_headers_cause_refusal(w.value))
             return false;
     }
     return !t->is_anonymous && !t->is_for_server && t->sent + LONGER_BY <= (size_t)connection_max_payload();
@@ -494,7 +494,7 @@ void run_trace(void)
     struct trace t = {.subject = connection_subject(operand(0), false), .body = slice_str(operand(1))};
     if (flag_on("force-stdin"))
         t.body = connection_read_payload("-");
-    check_version();
+    require_server_with_tracing();
     const size_t size = t.body.len + given_headers().len;
     if (size > (size_t)connection_max_payload())
         cli_fail(CLI_FAILED, "the message is refused: it has %zu bytes, and max_payload is %lld", size,
@@ -502,7 +502,7 @@ void run_trace(void)
     t.has_inbox = may_receive_replies();
     const slice user = t.has_inbox ? api_optional(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY) : SLICE_EMPTY;
     const slice publish = json_get(user, "data.permissions.publish");
-    if (!send_traced(&t, false)) {
+    if (!send_traced_message(&t, false)) {
         if (find_denying_permission(&t, publish))
             cli_fail(CLI_FAILED, "this user may not publish to %.*s: %.*s", CLI_S(t.subject), CLI_S(t.rule));
         cli_fail(CLI_FAILED, "this server traces only for a user who may publish and subscribe to %s.>",
@@ -512,7 +512,7 @@ void run_trace(void)
     /* The streams are described before the delivery changes their state. */
     const slice streams = is_accepted_by_first_server(&t) ? describe_streams(&t) : SLICE_LIT("[]");
     const bool traces_delivery = delivers && can_deliver_with_trace_headers(&t);
-    if (traces_delivery && !send_traced(&t, true))
+    if (traces_delivery && !send_traced_message(&t, true))
         cli_fail(CLI_FAILED, "the server has refused the second trace");
     if (delivers && !traces_delivery) {
         connection_publish(t.subject, SLICE_EMPTY, given_headers(), t.body);

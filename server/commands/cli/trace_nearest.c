@@ -44,9 +44,8 @@ static size_t count_literal_bytes(slice pattern)
     return count;
 }
 
-/* Returns the number of typos between a subject and a pattern, or SIZE_MAX if they would change more than
- * half of the pattern's own text. A missing or an extra token at either end counts as two, however long it
- * is. */
+/* Returns the edit distance between a subject and a pattern, or SIZE_MAX if it exceeds half of the pattern's
+ * literal bytes. Missing or extra tokens at one end count as two edits at most. */
 static size_t count_typos_against_pattern(slice pattern, slice subject)
 {
     const slice like = fill_wildcards(pattern, subject);
@@ -62,7 +61,7 @@ static size_t count_typos_against_pattern(slice pattern, slice subject)
     return typos <= count_literal_bytes(pattern) / 2 ? typos : SIZE_MAX;
 }
 
-static void offer(struct search *s, slice pattern, const char *kind, slice name)
+static void add_if_similar(struct search *s, slice pattern, const char *kind, slice name)
 {
     const bool is_internal = slice_starts(pattern, SLICE_LIT("_")) || slice_starts(pattern, SLICE_LIT("$"));
     if (pattern.len == 0 || (is_internal && pattern.ptr[0] != s->subject.ptr[0]) ||
@@ -86,7 +85,7 @@ static void offer(struct search *s, slice pattern, const char *kind, slice name)
 static void add_similar_patterns(struct search *s, slice patterns, const char *kind, slice name)
 {
     for (struct json_walk w = json_walk_of(patterns); json_next(&w);)
-        offer(s, json_get_text(w.value, ""), kind, name);
+        add_if_similar(s, json_get_text(w.value, ""), kind, name);
 }
 
 static void add_similar_subjects_of_stream(struct search *s, slice info)
@@ -125,7 +124,7 @@ static void search_subjects_of_streams(struct search *s)
     }
 }
 
-/* The servers list only the connections of the user's account. */
+/* Looks for similar subjects among the clients' subscriptions. The servers list only the user's account. */
 static void search_subjects_of_subscribers(struct search *s)
 {
     const slice inbox = connection_inbox();

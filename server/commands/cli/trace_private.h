@@ -6,14 +6,14 @@
 
 #include "server/commands/cli/cli.h"
 
-/* trace_streams.c: returns the stream with its limits and consumers, as they concern a message of `size`
- * bytes that it stores on this subject. An empty subject is unknown. The member `refusal` says why the stream
- * is certain to refuse the message, and `has_room` that none of its limits can. */
+/* trace_streams.c: describes a stream's limits and consumers for a message of `size` bytes on `subject`,
+ * which is empty if unknown. In the result, `refusal` says why the stream will certainly refuse the message,
+ * and `has_room` is true if no limit can refuse it. */
 slice trace_describe_stream(slice name, slice subject, size_t size);
 void trace_print_stream(slice description);
 
-/* trace_nearest.c: returns an array of the subjects that a stream, a consumer of `streams` or a subscriber
- * takes, and that differ from `subject` by at most `most` typos. The nearest comes first. */
+/* trace_nearest.c: returns an array of the subjects of streams, subscribers and the consumers of `streams`
+ * that differ from `subject` by at most `most` edits. The most similar comes first. */
 slice trace_find_similar_subjects(slice subject, slice streams, size_t most);
 
 #endif

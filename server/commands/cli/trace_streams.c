@@ -16,7 +16,7 @@ static void warn(struct json_list *warnings, slice text)
 }
 
 /* Returns why the stream refuses a message of this size, as far as its info shows that, or an empty slice. */
-static slice why_stream_would_refuse_message(slice info, size_t size)
+static slice predict_refusal_reason(slice info, size_t size)
 {
     const slice c = json_get(info, "config");
     const long long max_msgs = json_get_int(c, "max_msgs"), max_size = json_get_int(c, "max_msg_size");
@@ -24,7 +24,7 @@ static slice why_stream_would_refuse_message(slice info, size_t size)
         return SLICE_LIT("it is sealed");
     if (max_size > 0 && (long long)size > max_size)
         return cli_format("the message exceeds max_msg_size (%lld bytes)", max_size);
-    /* A message that replaces another, or that no consumer needs, takes no room. */
+    /* With a per-subject limit or interest retention, a full stream may still accept the message. */
     if (slice_eq_str(json_get_text(c, "discard"), "new") && max_msgs > 0 &&
         json_get_int(info, "state.messages") >= max_msgs && json_get_int(c, "max_msgs_per_subject") <= 0 &&
         !slice_eq_str(json_get_text(c, "retention"), "interest"))
@@ -96,7 +96,7 @@ static slice describe_consumer(slice info, slice stream, bool is_match, bool is_
                          CLI_S(subjects_filters_of(json_get(info, "config"))), is_match ? "true" : "false");
     if (!is_match)
         return c;
-    slice warnings = pending_describe_blockers(info);
+    slice warnings = pending_explain_consumer_stall(info);
     if (json_get_int(info, "config.opt_start_seq") - 1 > json_get_int(stream, "state.last_seq"))
         warnings = json_push(warnings,
                              json_of_text(cli_format("it starts only at sequence %lld",
@@ -116,7 +116,7 @@ static slice describe_consumer(slice info, slice stream, bool is_match, bool is_
 }
 
 /* Returns the infos of the consumers named in the user's grants. Such a user may not list consumers. */
-static slice granted_consumers(slice stream)
+static slice request_infos_of_user_consumers(slice stream)
 {
     const slice prefix = cli_format("$JS.API.CONSUMER.INFO.%.*s.", CLI_S(stream));
     const slice user = api_optional(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY);
@@ -141,7 +141,7 @@ static slice list_consumers(slice stream)
         const slice page = api_optional(api_subject(cli_format("CONSUMER.LIST.%.*s", CLI_S(stream))),
                                         cli_format("{\"offset\":%lld}", (long long)offset));
         if (json_get_int(page, "limit") <= 0)
-            return offset == 0 ? granted_consumers(stream) : json_list_end(&all);
+            return offset == 0 ? request_infos_of_user_consumers(stream) : json_list_end(&all);
         for (struct json_walk w = json_walk_of(json_get(page, "consumers")); json_next(&w);)
             json_list_add(&all, w.value);
         total = json_get_int(page, "total");
@@ -164,7 +164,7 @@ slice trace_describe_stream(slice name, slice subject, size_t size)
                  : json_get_text(info, "error.description"));
         return json_set(s, "warnings", json_list_end(&warnings));
     }
-    const slice refusal = why_stream_would_refuse_message(info, size);
+    const slice refusal = predict_refusal_reason(info, size);
     s = json_set(s, "refusal", refusal.len > 0 ? json_of_text(refusal) : SLICE_EMPTY);
     s = json_set(s, "has_room", slice_str(has_room(json_get(info, "config")) ? "true" : "false"));
     check_limits(&warnings, info, subject, size);

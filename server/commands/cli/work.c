@@ -1,7 +1,7 @@
 /* midge consumer work: runs a program for each message of a consumer (docs/commands.md).
  *
- * The program's arguments are those of the command line. All that a publisher has chosen reaches it through
- * its standard input and its environment, and never through a shell. */
+ * The program's arguments come only from the command line. The message reaches it through its standard input
+ * and environment variables, and never through a shell. */
 #include "base/array.h"
 #include "server/commands/cli/backoff.h"
 #include "server/commands/cli/commands.h"
@@ -22,9 +22,9 @@
 
 enum {
     EXIT_GIVE_UP = 65,       /* With this exit code (EX_DATAERR) the program gives up on its message. */
-    VARIABLE_MAX = 64 << 10, /* bytes of an environment variable; the kernel refuses twice that size */
+    VARIABLE_MAX = 64 << 10, /* the most bytes of an environment variable; the kernel's limit is twice this */
     ACK_ATTEMPTS = 5,
-    TAIL_MAX = 400, /* bytes of the program's error output that fit into a dead letter's detail */
+    TAIL_MAX = 400, /* the last bytes of the program's stderr that a dead letter keeps */
 };
 #define POLL_MIN (NS_PER_SECOND / 2000)
 #define POLL_MAX (NS_PER_SECOND / 20)
@@ -47,8 +47,8 @@ static void kill_program(void)
         kill(-running, SIGKILL);
 }
 
-/* The programs' error output. It passes through a pipe, so that its end can go into a dead letter. All jobs
- * share the pipe, because a process that a program has left behind may still write to it. */
+/* The program's stderr goes through a pipe, so that its last bytes can be put into a dead letter. One pipe
+ * serves all messages, because a child of an earlier program may still write to it. */
 static struct {
     int pipe[2];
     char tail[TAIL_MAX];
@@ -72,7 +72,7 @@ static bool copy_program_stderr(void)
 }
 
 /* Returns the end of the program's error output as one line, which begins with a whole UTF-8 character. */
-static slice last_program_stderr_text(void)
+static slice get_stderr_tail(void)
 {
     size_t from = 0, to = errors.len;
     for (size_t i = 0; i < to; i++)
@@ -102,8 +102,8 @@ static int open_payload_as_memory_file(slice payload)
     return fd;
 }
 
-/* Returns the environment with the message's variables. setenv would never free their values. */
-static char **environment_for(const struct nats_message *m, const struct codec_ack_reply *place)
+/* Returns the environment plus the message's variables. setenv is not used, because it leaks memory. */
+static char **make_environment(const struct nats_message *m, const struct codec_ack_reply *place)
 {
     const struct {
         const char *name;
@@ -111,7 +111,7 @@ static char **environment_for(const struct nats_message *m, const struct codec_a
     } own[] = {{"MIDGE_JOB_SUBJECT", m->subject},
                {"MIDGE_JOB_SEQUENCE", json_of_int((int64_t)place->stream_seq)},
                {"MIDGE_JOB_DELIVERIES", json_of_int((int64_t)place->delivered)},
-               {"MIDGE_JOB_HEADERS", json_get(message_json(m, SLICE_EMPTY, NULL), "headers")}};
+               {"MIDGE_JOB_HEADERS", json_get(message_format_json(m, SLICE_EMPTY, NULL), "headers")}};
     size_t count = 0, n = 0;
     while (environ[count] != NULL)
         count++;
@@ -141,15 +141,16 @@ static int start_program(const struct nats_message *m, const struct codec_ack_re
                    posix_spawn_file_actions_adddup2(&actions, errors.pipe[1], STDERR_FILENO) == 0 &&
                    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP) == 0,
                "run", argv[0]);
-    const int error = posix_spawnp(&running, argv[0], &actions, &attributes, argv, environment_for(m, place));
+    const int error =
+        posix_spawnp(&running, argv[0], &actions, &attributes, argv, make_environment(m, place));
     posix_spawn_file_actions_destroy(&actions);
     posix_spawnattr_destroy(&attributes);
     close(input);
     return error;
 }
 
-/* Returns the API's `backoff` delay for this delivery, which is also its ack wait, or 0. */
-static int64_t standard_backoff_for_delivery(slice config, uint64_t delivery)
+/* Returns the consumer's `backoff` entry for this delivery, which acts as its ack wait, or 0. */
+static int64_t ack_wait_from_backoff(slice config, uint64_t delivery)
 {
     int64_t wait = 0;
     for (struct json_walk w = json_walk_of(json_get(config, "backoff")); delivery > 0 && json_next(&w);
@@ -159,7 +160,7 @@ static int64_t standard_backoff_for_delivery(slice config, uint64_t delivery)
 }
 
 /* Waits for the program, and sends in-progress acks meanwhile. Returns its wait status. */
-static int await_program(const struct nats_message *m, int64_t ack_wait)
+static int wait_for_child_process(const struct nats_message *m, int64_t ack_wait)
 {
     const int64_t began = cli_now(), most = flag_number("max-time", 0);
     int status = 0;
@@ -186,9 +187,9 @@ static int await_program(const struct nats_message *m, int64_t ack_wait)
 
 static slice make_nak_body(slice config, uint64_t delivery)
 {
-    if (backoff_setting_from_metadata(config).len > 0 && !flag_given("delay"))
+    if (backoff_get_setting(config).len > 0 && !flag_given("delay"))
         return SLICE_LIT("-NAK");
-    const int64_t planned = standard_backoff_for_delivery(config, delivery);
+    const int64_t planned = ack_wait_from_backoff(config, delivery);
     return cli_format("-NAK {\"delay\":%lld}",
                       (long long)flag_number("delay", planned > 0 ? planned : NS_PER_SECOND));
 }
@@ -199,7 +200,7 @@ static void ack_job_by_exit_status(const struct nats_message *m, const struct co
     const bool gives_up = WIFEXITED(status) && WEXITSTATUS(status) == EXIT_GIVE_UP;
     const slice why = WIFEXITED(status) ? cli_format("exit code %d", WEXITSTATUS(status))
                                         : cli_format("signal %d", WTERMSIG(status));
-    const slice tail = last_program_stderr_text(),
+    const slice tail = get_stderr_tail(),
                 reason = tail.len > 0 ? cli_format("%.*s: %.*s", CLI_S(why), CLI_S(tail)) : why;
     const slice ack = status == 0 ? SLICE_LIT("+ACK")
                       : gives_up  ? cli_format("+TERM %.*s", CLI_S(reason))
@@ -228,20 +229,21 @@ static void run_job(const struct nats_message *m, slice config)
 {
     struct codec_ack_reply place = {.delivered = 0};
     codec_ack_reply_read(m->reply, &place);
-    const int64_t planned = standard_backoff_for_delivery(config, place.delivered);
+    const int64_t planned = ack_wait_from_backoff(config, place.delivered);
     puller_set_undo_hook(kill_program);
     copy_program_stderr();
     errors.len = 0;
     const int error = start_program(m, &place);
     if (error != 0) {
         running = 0;
-        /* If the NAK is lost, the ack wait returns the message. */
+        /* If the NAK is lost, the message is redelivered after the ack wait. */
         (void)puller_ack(m, SLICE_EMPTY, SLICE_LIT("-NAK {\"delay\":0}"));
         errno = error;
         path_fail_with_errno("run", operand(2));
     }
-    ack_job_by_exit_status(m, &place, config,
-                           await_program(m, planned > 0 ? planned : json_get_int(config, "ack_wait")));
+    ack_job_by_exit_status(
+        m, &place, config,
+        wait_for_child_process(m, planned > 0 ? planned : json_get_int(config, "ack_wait")));
     puller_set_undo_hook(NULL);
 }
 
@@ -264,7 +266,7 @@ void run_work(void)
     check_program_exists(operand(2));
     path_check(pipe2(errors.pipe, O_CLOEXEC) == 0 && fcntl(errors.pipe[0], F_SETFL, O_NONBLOCK) == 0,
                "create", "a pipe");
-    struct puller puller = puller_open();
+    struct puller puller = puller_open_for_consumer();
     if (!slice_eq_str(json_get_text(puller.config, "ack_policy"), "explicit") ||
         json_get(puller.config, "deliver_subject").len > 0)
         cli_fail(CLI_FAILED, "%.*s must be a pull consumer with the ack policy explicit",

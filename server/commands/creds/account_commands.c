@@ -86,9 +86,9 @@ static slice import_of(const struct call *c, const char *text, enum claim_share 
 static slice export_of(const struct call *c, const char *subject, enum claim_share type)
 {
     static const char *const responses[] = {"Singleton", "Stream", "Chunked"};
-    const struct given *response = call_option(c, OPT_RESPONSE_TYPE);
+    const struct given *response = call_find_option(c, OPT_RESPONSE_TYPE);
     slice export = import_export_json(subject, type);
-    if (call_option(c, OPT_PRIVATE) != NULL)
+    if (call_find_option(c, OPT_PRIVATE) != NULL)
         export = json_with(export, "token_req", SLICE_LIT("true"));
     if (response == NULL || type != CLAIM_SERVICE)
         return export;
@@ -223,7 +223,7 @@ void make_account(const struct call *c, const char *name)
                        : old->generic.json;
     for (size_t i = 0; i < c->count; i++)
         nats = apply_account(c, nats, &c->given[i]);
-    if (!fresh && call_option(c, OPT_REMOVE_EXPORT) != NULL) {
+    if (!fresh && call_find_option(c, OPT_REMOVE_EXPORT) != NULL) {
         for (struct json_walk w = json_walk_of(json_member(old->generic.json, "exports")); json_next(&w);)
             nats = keep_deactivations(nats, w.value);
     }
@@ -321,7 +321,7 @@ void run_activate(const struct call *c)
     slice nats = json_with(SLICE_LIT("{\"type\":\"activation\",\"version\":2}"), "subject",
                            json_text(slice_str(a.subject)));
     slice token = sign_at(&by, a.importer, slice_str(a.subject), time_after_revocation(&a),
-                          c->count > 0 ? command_time() + lifetime(call_option(c, OPT_EXPIRES)) : 0,
+                          c->count > 0 ? command_time() + lifetime(call_find_option(c, OPT_EXPIRES)) : 0,
                           json_with(nats, "kind", json_member(a.export, "type")));
     check_signed(token);
     printf("%.*s\n", (int)token.len, (const char *)token.ptr);

@@ -55,7 +55,7 @@ void call_refuse_inapplicable_options(const struct call *c, int from, int to)
     }
 }
 
-const struct given *call_option(const struct call *c, int id)
+const struct given *call_find_option(const struct call *c, int id)
 {
     for (size_t i = c->count; i > 0; i--) {
         if (c->given[i - 1].id == id)
@@ -66,7 +66,8 @@ const struct given *call_option(const struct call *c, int id)
 
 void call_require_companion_option(const struct call *c, int id, int one, int other)
 {
-    if (call_option(c, id) != NULL && call_option(c, one) == NULL && call_option(c, other) == NULL)
+    if (call_find_option(c, id) != NULL && call_find_option(c, one) == NULL &&
+        call_find_option(c, other) == NULL)
         die_with(CLI_USAGE, "--%s needs --%s%s%s in the same command", option_name(id), option_name(one),
                  other != 0 ? " or --" : "", option_name(other));
 }

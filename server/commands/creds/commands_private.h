@@ -63,7 +63,7 @@ struct call {
 const char *option_name(int id);
 void call_refuse_inapplicable_options(const struct call *c, int from, int to);
 /* Returns the last use of an option, or NULL. */
-const struct given *call_option(const struct call *c, int id);
+const struct given *call_find_option(const struct call *c, int id);
 /* Ends the program if the option `id` is given without the option `one` or the option `other`. */
 void call_require_companion_option(const struct call *c, int id, int one, int other);
 const char *call_operand(const struct call *c, int i, const char *what);

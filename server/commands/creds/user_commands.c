@@ -55,8 +55,8 @@ slice with_tag(slice nats, const char *tag)
     /* The tag's name, with the colon if the tag has one. */
     const slice name = slice_make(tag, strcspn(tag, ":") + 1);
     slice tags = SLICE_EMPTY, subject = SLICE_EMPTY;
-    /* An account has one stamp tag for each subject. The tag without a subject removes them all. */
-    const bool stamps = stamp_tag_read(slice_str(tag), &subject), adds = subject.len > 0;
+    /* An account may have a stamp tag for each subject. The tag without a subject removes all of them. */
+    const bool stamps = stamp_parse_subject_from_jwt_tag(slice_str(tag), &subject), adds = subject.len > 0;
     for (struct json_walk w = json_walk_of(json_member(nats, "tags")); json_next(&w);) {
         slice old = json_get_text(w.value, "");
         if (!slice_eq_str(old, tag) && (adds || strchr(tag, ':') == NULL || !slice_starts(old, name)))
@@ -182,7 +182,7 @@ void run_renew(const struct call *c)
     call_refuse_inapplicable_options(c, OPT_EXPIRES, OPT_EXPIRES);
     renew_user(checked_name("an account", call_operand(c, 0, "the account")),
                checked_name("a user", call_operand(c, 1, "the user's name")),
-               c->count > 0 ? lifetime(call_option(c, OPT_EXPIRES)) : 0);
+               c->count > 0 ? lifetime(call_find_option(c, OPT_EXPIRES)) : 0);
 }
 
 void run_user(const struct call *c)

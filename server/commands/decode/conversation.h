@@ -25,7 +25,7 @@ struct rules {
 
 struct conversation;
 
-/* Set `inner` for a conversation that another one carries. An unknown protocol is then no error. */
+/* Set `inner` for a conversation tunnelled in another. An unknown protocol is then no error. */
 struct conversation *conversation_new(struct rules *rules, bool inner);
 
 /* Bytes that one side said. false: out of memory, or the output cannot be written. */

@@ -159,7 +159,7 @@ int tool_bench(struct tool *t)
         storage_close(storage);
         store_cache_free(r.host.cache);
     }
-    (void)files_remove_tree(so.disk, top); /* Leftover files only take room. */
+    (void)files_remove_tree(so.disk, top); /* Leftover files only waste space. */
     free(r.body);
     free(t->buffer.ptr);
     if (rc != STORE_OK)

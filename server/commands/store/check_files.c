@@ -86,7 +86,7 @@ struct journaled_extent {
     uint64_t end;
 };
 
-static int grow_extent(void *ctx, const struct journal_entry *e)
+static int advance_end_of_journaled_bytes(void *ctx, const struct journal_entry *e)
 {
     struct journaled_extent *extent = ctx;
     if (e->block == extent->block && e->offset <= extent->end && e->offset + e->bytes.len > extent->end)
@@ -98,7 +98,7 @@ static int grow_extent(void *ctx, const struct journal_entry *e)
 static bool is_in_journal(const struct check *c, uint32_t block, const struct damage *d)
 {
     struct journaled_extent extent = {block, d->at};
-    return storage_claims(c->tree->host.port, c->stream->dir, grow_extent, &extent) == 0 &&
+    return storage_claims(c->tree->host.port, c->stream->dir, advance_end_of_journaled_bytes, &extent) == 0 &&
            extent.end >= d->at + d->len;
 }
 

@@ -88,7 +88,7 @@ static bool make_meta(struct opened *o)
     time_text(now_ns(), time);
     if (store_subjects(o->store, SLICE_EMPTY, add_subject, &l) != STORE_OK)
         return false;
-    char *text = must_printf(
+    char *text = must_asprintf(
         "{\"Created\":\"%s\",\"name\":\"%s\",\"subjects\":[%.*s],\"retention\":\"limits\","
         "\"max_consumers\":-1,\"max_msgs\":-1,\"max_bytes\":-1,\"max_age\":0,"
         "\"max_msgs_per_subject\":-1,\"max_msg_size\":-1,\"discard\":\"old\",\"storage\":\"file\","
@@ -595,7 +595,7 @@ static int repair_all(struct salvage_state *r)
     if (!tool_open(t, tree))
         return TOOL_TROUBLE;
     if (!start_target(r, t->out_dir)) {
-        tree_release(tree);
+        tree_free_contents(tree);
         return TOOL_TROUBLE;
     }
     tool_progress(t, &r->progress, tree_bytes(tree), true);

@@ -17,13 +17,13 @@ bool tool_open(struct tool *t, struct tree *tree)
                  t->tree.stream != NULL ? t->tree.stream : "*");
     }
     terminal_printf(stderr, "midge-store: %s: %s\n", t->tree.dir, why);
-    tree_release(tree);
+    tree_free_contents(tree);
     return false;
 }
 
 int tool_end(struct tool *t, struct tree *tree)
 {
-    tree_release(tree);
+    tree_free_contents(tree);
     free(t->buffer.ptr);
     t->buffer = (struct codec_out){0};
     if (fflush(t->out) != 0 || t->write_failed) {

@@ -131,7 +131,7 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
     return t->host.port != NULL && t->host.cache != NULL;
 }
 
-void tree_release(struct tree *t)
+void tree_free_contents(struct tree *t)
 {
     for (size_t i = 0; i < t->count; i++) {
         free(t->streams[i].account);
@@ -338,7 +338,7 @@ static void read_state(struct opened *o, const char *dir, const struct meta_file
 }
 
 /* Without encryption no checksum guards a consumer's meta.inf, so only parsing it shows damage. */
-static void check_config(struct tree_consumer *c)
+static void check_consumer_config_parses(struct tree_consumer *c)
 {
     struct consumer_config config;
     struct js_failure why = {0};
@@ -371,7 +371,7 @@ static bool read_consumer(struct opened *o, const char *obs, const char *name, s
     } else {
         read_state(o, dir, &m, c);
         buf_slice(&c->config, buf_view(&m.json));
-        check_config(c);
+        check_consumer_config_parses(c);
     }
     return !c->config.failed;
 }

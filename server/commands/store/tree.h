@@ -50,7 +50,7 @@ int tree_open_storage(struct store_run *, struct storage **);
 
 /* false: `why` says what is wrong with the directory. */
 bool tree_open(struct tree *, const struct tree_options *, char why[256]);
-void tree_release(struct tree *);
+void tree_free_contents(struct tree *);
 /* Bytes and number of files in the msgs folders of a stream, and bytes of all streams. */
 uint64_t tree_stream_bytes(struct tree *, const struct tree_stream *, uint64_t *files);
 uint64_t tree_bytes(struct tree *);

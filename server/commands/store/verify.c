@@ -78,7 +78,7 @@ static void print_copy_finding(void *ctx, const struct copy_finding *f)
                     ROOT_TEXT(f->path.len > 0 ? f->path : SLICE_LIT("The store")), f->text);
 }
 
-static void print_raft_logs_not_checked(struct tool *t)
+static void print_raft_logs_unchecked_note(struct tool *t)
 {
     static const char text[] = "The Raft logs are not checked. The server checks them when it starts";
     struct codec_member m[] = {tool_text("kind", SLICE_LIT("note")), tool_text("file", SLICE_LIT("_js_")),
@@ -119,7 +119,7 @@ int tool_verify(struct tool *t)
     }
     progress_end(&progress, true);
     if (tree.has_raft_logs)
-        print_raft_logs_not_checked(t);
+        print_raft_logs_unchecked_note(t);
     t->damage = damages > 0 || signs.ahead > 0;
     if (t->format == TOOL_TEXT) {
         char a[32], b[32];

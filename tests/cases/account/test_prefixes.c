@@ -352,15 +352,15 @@ static void test_grants_are_bounded_and_keep_what_is_in_use(void)
     const slice busy = SLICE_LIT("busy"), idle = SLICE_LIT("idle");
     leaf_open_replies_add(&g, idle, 0);
     leaf_open_replies_add(&g, busy, 2 * LEAF_OPEN_REPLIES_IDLE_NS);
-    CU_ASSERT_TRUE(
-        leaf_open_replies_use(&g, idle, 2 * LEAF_OPEN_REPLIES_IDLE_NS)); /* few grants never expire */
+    CU_ASSERT_TRUE(leaf_open_replies_find_and_touch(
+        &g, idle, 2 * LEAF_OPEN_REPLIES_IDLE_NS)); /* few grants never expire */
     for (uint32_t i = 0; i < 200000; i++) {
         leaf_open_replies_add(&g, slice_make(&i, sizeof i), 2 * LEAF_OPEN_REPLIES_IDLE_NS);
         if (i % 1000 == 0)
-            CU_ASSERT_TRUE(leaf_open_replies_use(&g, busy, 2 * LEAF_OPEN_REPLIES_IDLE_NS));
+            CU_ASSERT_TRUE(leaf_open_replies_find_and_touch(&g, busy, 2 * LEAF_OPEN_REPLIES_IDLE_NS));
     }
     CU_ASSERT(g.bytes <= LEAF_OPEN_REPLIES_BYTES);
-    CU_ASSERT_FALSE(leaf_open_replies_use(&g, idle, 2 * LEAF_OPEN_REPLIES_IDLE_NS));
+    CU_ASSERT_FALSE(leaf_open_replies_find_and_touch(&g, idle, 2 * LEAF_OPEN_REPLIES_IDLE_NS));
     leaf_open_replies_add(&g, idle, 4 * LEAF_OPEN_REPLIES_IDLE_NS);
     CU_ASSERT(g.bytes <= LEAF_OPEN_REPLIES_IDLE_BYTES);
     leaf_open_replies_free(&g);

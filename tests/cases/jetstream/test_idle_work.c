@@ -13,8 +13,8 @@ static unsigned turns, visits, scanned;
 // NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names
 typeof(stream_turn) __real_stream_turn, __wrap_stream_turn;
 typeof(consumer_find_problems) __real_consumer_find_problems, __wrap_consumer_find_problems;
-void __real_stream_tier_watch_disk(struct stream *);
-void __wrap_stream_tier_watch_disk(struct stream *);
+void __real_stream_tier_wake_if_disk_full(struct stream *);
+void __wrap_stream_tier_wake_if_disk_full(struct stream *);
 
 void __wrap_stream_turn(struct stream *s, int64_t now)
 {
@@ -23,10 +23,10 @@ void __wrap_stream_turn(struct stream *s, int64_t now)
 }
 
 /* A tick calls this once for each stream that it visits. */
-void __wrap_stream_tier_watch_disk(struct stream *s)
+void __wrap_stream_tier_wake_if_disk_full(struct stream *s)
 {
     visits++;
-    __real_stream_tier_watch_disk(s);
+    __real_stream_tier_wake_if_disk_full(s);
 }
 
 void __wrap_consumer_find_problems(const struct consumer *c, int64_t now, struct finding about,

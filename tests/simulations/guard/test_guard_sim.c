@@ -173,11 +173,12 @@ bool __wrap_stream_for_each_effect(const struct stream_config *c, effect_fn fn, 
     return __real_stream_for_each_effect(c, pass_on_unless_forgotten, &(struct listener){fn, ctx});
 }
 
-WRAP(get_reply_check);
-enum get_reply __wrap_get_reply_check(const struct permissions *p, const struct message *m, slice queue,
-                                      struct codec_out *subject)
+WRAP(get_reply_check_against_deny_list);
+enum get_reply __wrap_get_reply_check_against_deny_list(const struct permissions *p, const struct message *m,
+                                                        slice queue, struct codec_out *subject)
 {
-    return bug == GETS_IGNORE_DENY_ENTRIES ? GET_REPLY_ALLOWED : __real_get_reply_check(p, m, queue, subject);
+    return bug == GETS_IGNORE_DENY_ENTRIES ? GET_REPLY_ALLOWED
+                                           : __real_get_reply_check_against_deny_list(p, m, queue, subject);
 }
 
 WRAP(js_screen_allows_restore);
@@ -195,18 +196,18 @@ void __wrap_receivers_announce_deny_lists(struct delivery *d)
         __real_receivers_announce_deny_lists(d);
 }
 
-WRAP(receivers_on_denies_note);
-void __wrap_receivers_on_denies_note(struct delivery *d, struct delivery_peer *p)
+WRAP(receivers_on_peer_has_deny_lists);
+void __wrap_receivers_on_peer_has_deny_lists(struct delivery *d, struct delivery_peer *p)
 {
     if (bug != PEERS_ARE_NOT_ASKED)
-        __real_receivers_on_denies_note(d, p);
+        __real_receivers_on_peer_has_deny_lists(d, p);
 }
 
-WRAP(receivers_would_withhold);
-bool __wrap_receivers_would_withhold(struct delivery *d, const struct origin *from, const struct sub *member,
-                                     const struct message *m)
+WRAP(receivers_member_would_deny);
+bool __wrap_receivers_member_would_deny(struct delivery *d, const struct origin *from,
+                                        const struct sub *member, const struct message *m)
 {
-    return bug != GROUPS_IGNORE_SURVEYS && __real_receivers_would_withhold(d, from, member, m);
+    return bug != GROUPS_IGNORE_SURVEYS && __real_receivers_member_would_deny(d, from, member, m);
 }
 
 static bool body_has(const struct message *m, const char *text)
@@ -214,9 +215,9 @@ static bool body_has(const struct message *m, const char *text)
     return m->data.len > 0 && memmem(m->data.ptr, m->data.len, text, strlen(text)) != NULL;
 }
 
-WRAP(js_guard_request);
-bool __wrap_js_guard_request(struct targets_check *c, const struct targets_call *call,
-                             const struct message *m)
+WRAP(js_guard_authorize_request);
+bool __wrap_js_guard_authorize_request(struct targets_check *c, const struct targets_call *call,
+                                       const struct message *m)
 {
     const bool is_plain_consumer = call->kind == TARGETS_CALL_CONSUMER && !body_has(m, "midge.");
     return (bug == UPDATES_KEEP_DEAD_LETTERS_UNCHECKED && is_plain_consumer &&
@@ -224,7 +225,7 @@ bool __wrap_js_guard_request(struct targets_check *c, const struct targets_call 
            (bug == PUSHES_ENTER_STREAMS && is_plain_consumer && body_has(m, "deliver_subject")) ||
            (bug == STREAM_UPDATES_ARE_UNCHECKED && call->kind == TARGETS_CALL_UPDATE) ||
            (bug == GETS_ENTER_STREAMS && call->kind == TARGETS_CALL_GET) ||
-           __real_js_guard_request(c, call, m);
+           __real_js_guard_authorize_request(c, call, m);
 }
 
 WRAP(client_must_withhold_stored_message);
@@ -234,11 +235,11 @@ bool __wrap_client_must_withhold_stored_message(struct client *c, const struct d
     return bug != HTTP_REPLIES_ARE_UNCHECKED && __real_client_must_withhold_stored_message(c, d, queue, m);
 }
 
-WRAP(permissions_deny_stored_subject);
-bool __wrap_permissions_deny_stored_subject(const struct permissions *p, slice subject, slice queue)
+WRAP(permissions_is_stored_subject_denied);
+bool __wrap_permissions_is_stored_subject_denied(const struct permissions *p, slice subject, slice queue)
 {
     return bug == MQTT_STREAMS_IGNORE_TOPICS ? !permissions_deliver(p, subject, queue)
-                                             : __real_permissions_deny_stored_subject(p, subject, queue);
+                                             : __real_permissions_is_stored_subject_denied(p, subject, queue);
 }
 
 WRAP(denials_parse_from_headers);

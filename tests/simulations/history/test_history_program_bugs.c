@@ -127,15 +127,15 @@ static void an_unnoticed_rollback_is_found(void)
 }
 
 /* A creation calls this function from its own file, so only an update gets the wrapper. */
-bool __real_catalog_check_filters(const struct catalog_stream *, slice, const struct consumer_config *,
-                                  struct js_failure *);
-bool __wrap_catalog_check_filters(const struct catalog_stream *, slice, const struct consumer_config *,
-                                  struct js_failure *);
-bool __wrap_catalog_check_filters(const struct catalog_stream *s, slice name, const struct consumer_config *c,
-                                  struct js_failure *f)
+bool __real_catalog_check_filter_overlap(const struct catalog_stream *, slice, const struct consumer_config *,
+                                         struct js_failure *);
+bool __wrap_catalog_check_filter_overlap(const struct catalog_stream *, slice, const struct consumer_config *,
+                                         struct js_failure *);
+bool __wrap_catalog_check_filter_overlap(const struct catalog_stream *s, slice name,
+                                         const struct consumer_config *c, struct js_failure *f)
 {
     return (fault == UPDATE_MAY_DROP_A_FILTER && c->filter_subject.len + c->filter_subjects.count == 0) ||
-           __real_catalog_check_filters(s, name, c, f);
+           __real_catalog_check_filter_overlap(s, name, c, f);
 }
 
 static bool is_creating;

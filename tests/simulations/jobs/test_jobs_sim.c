@@ -14,11 +14,12 @@ static enum {
     JOBS_NOT_SPARED,  /* max_age does not wait for dead letters */
 } bug;
 
-__typeof__(dead_copy_needs_sync) __real_dead_copy_needs_sync, __wrap_dead_copy_needs_sync;
-bool __wrap_dead_copy_needs_sync(slice hdr)
+__typeof__(dead_copy_must_sync_before_ack) __real_dead_copy_must_sync_before_ack,
+    __wrap_dead_copy_must_sync_before_ack;
+bool __wrap_dead_copy_must_sync_before_ack(slice hdr)
 {
     return bug != (dead_copy_addressee(hdr).len > 0 ? REDRIVE_UNSYNCED : LETTER_UNSYNCED) &&
-           __real_dead_copy_needs_sync(hdr);
+           __real_dead_copy_must_sync_before_ack(hdr);
 }
 
 __typeof__(stream_max_age_awaits_dead_letters) __real_stream_max_age_awaits_dead_letters,

@@ -331,18 +331,19 @@ static void a_shared_sync_covers_only_earlier_writes_and_ends_with_any_failure(v
 {
     begin_sharing();
     struct disk_file *f = create("/d/f");
-    const uint64_t before = shared_sync_ticket(disk);
-    shared_sync_run(disk, SHARED_SYNC_MIN - 1);
-    CU_ASSERT_FALSE(shared_sync_covers(disk, before, "/d/f"));
-    shared_sync_run(disk, SHARED_SYNC_MIN);
-    const uint64_t after = shared_sync_ticket(disk);
-    CU_ASSERT(shared_sync_covers(disk, before, "/d/f") && !shared_sync_covers(disk, after, "/d/f"));
-    CU_ASSERT_FALSE(shared_sync_covers(disk, before, "/elsewhere"));
+    const uint64_t before = shared_sync_take_ticket(disk);
+    shared_sync_perform_if_faster(disk, SHARED_SYNC_MIN - 1);
+    CU_ASSERT_FALSE(shared_sync_has_made_path_durable(disk, before, "/d/f"));
+    shared_sync_perform_if_faster(disk, SHARED_SYNC_MIN);
+    const uint64_t after = shared_sync_take_ticket(disk);
+    CU_ASSERT(shared_sync_has_made_path_durable(disk, before, "/d/f") &&
+              !shared_sync_has_made_path_durable(disk, after, "/d/f"));
+    CU_ASSERT_FALSE(shared_sync_has_made_path_durable(disk, before, "/elsewhere"));
     sim_disk_fail(sim, (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .times = 1, .error = -EIO});
     CU_ASSERT_EQUAL(disk_sync(f), -EIO);
     for (int i = 0; i < 2; i++) {
-        shared_sync_run(disk, SHARED_SYNC_MIN);
-        CU_ASSERT_FALSE(shared_sync_covers(disk, after, "/d/f"));
+        shared_sync_perform_if_faster(disk, SHARED_SYNC_MIN);
+        CU_ASSERT_FALSE(shared_sync_has_made_path_durable(disk, after, "/d/f"));
     }
     end(f);
 }

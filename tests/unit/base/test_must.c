@@ -119,7 +119,7 @@ static void have_empty_reserve(void)
 static void blocks_have_their_contents(void)
 {
     char *text = must_copy_as_string("a\0b", 3), *empty = must_copy_as_string(NULL, 0),
-         *number = must_printf("%05d", 42);
+         *number = must_asprintf("%05d", 42);
     CU_ASSERT(memcmp(text, "a\0b", 4) == 0 && empty[0] == '\0' && strcmp(number, "00042") == 0);
     number = must_realloc(number, 4096);
     CU_ASSERT_STRING_EQUAL(number, "00042");

@@ -48,8 +48,8 @@ static void the_deny_lists_of_a_remote_hold_for_topics_and_replies(void)
     CU_ASSERT_PTR_NOT_NULL_FATAL(r);
     CU_ASSERT_EQUAL(leaf_rules_from_peer(r, SLICE_LIT(STORED), topic), LEAF_IGNORE);
     CU_ASSERT_FALSE(leaf_rules_to_peer(r, SLICE_LIT(STORED), SLICE_EMPTY, topic));
-    CU_ASSERT_FALSE(leaf_rules_may_allow_reply_from_peer(r, topic));
-    CU_ASSERT_TRUE(leaf_rules_may_allow_reply_from_peer(r, SLICE_LIT("u")));
+    CU_ASSERT_FALSE(leaf_rules_may_peer_reply_on(r, topic));
+    CU_ASSERT_TRUE(leaf_rules_may_peer_reply_on(r, SLICE_LIT("u")));
     leaf_rules_free(r);
 }
 

@@ -71,7 +71,8 @@ static void test_x_wing(void)
     char rooms[2][NKEY_TEXT_MAX];
     uint8_t sealed[XKEY_X_WING_MORE + 5], plain[sizeof sealed], nonce[XKEY_NONCE] = {};
     size_t len = 0;
-    const slice sender = nkey_public_text(&a, rooms[0]), recipient = nkey_public_text(&b, rooms[1]);
+    const slice sender = nkey_public_text_of_seed(&a, rooms[0]),
+                recipient = nkey_public_text_of_seed(&b, rooms[1]);
     const slice all = slice_make(sealed, sizeof sealed);
     CU_ASSERT_EQUAL(sender.len == 0, nkey_why_unsupported(NKEY_X_WING) != NULL);
     if (sender.len == 0)

@@ -96,10 +96,10 @@ static void test_memory(void)
     CU_ASSERT(physical > 0 && memory_usable(folder) == physical);
     put("/sys/fs/cgroup/pod/memory.max", "4194304\n");
     CU_ASSERT_EQUAL(memory_usable(folder), 4 << 20);
-    CU_ASSERT_EQUAL(memory_of_sockets(folder), 0);
+    CU_ASSERT_EQUAL(memory_used_by_sockets(folder), 0);
     put("/sys/fs/cgroup/pod/box/memory.stat", "anon 7\nsock 4096\n");
     put("/sys/fs/cgroup/pod/memory.stat", "anon 7\nsock 8192\nsock_throttled 1\n");
-    CU_ASSERT_EQUAL(memory_of_sockets(folder), 8192); /* Only this group has a limit. */
+    CU_ASSERT_EQUAL(memory_used_by_sockets(folder), 8192); /* Only this group has a limit. */
     put("/sys/fs/cgroup/pod/box/memory.high", "1048576\n");
     CU_ASSERT_EQUAL(memory_usable(folder), 1 << 20);
     put("/proc/self/cgroup", "12:blkio,memory:/m\n");

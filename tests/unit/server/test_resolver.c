@@ -140,10 +140,10 @@ static void test_of_one_second(void)
         struct resolver *r = open_trusting(&o, disk_posix(), 1000, err);
         CU_ASSERT_PTR_NOT_NULL_FATAL(r);
         CU_ASSERT_PTR_NULL(resolver_save(r, whole(&all[i]), all[i].token, true, 1000));
-        CU_ASSERT(resolver_keeps(r, all[i].token));
+        CU_ASSERT(resolver_has_same_jwt(r, all[i].token));
         CU_ASSERT_PTR_NULL(resolver_save(r, whole(&all[1 - i]), all[1 - i].token, true, 1000));
-        first[i] = resolver_keeps(r, all[0].token);
-        CU_ASSERT(first[i] != resolver_keeps(r, all[1].token));
+        first[i] = resolver_has_same_jwt(r, all[0].token);
+        CU_ASSERT(first[i] != resolver_has_same_jwt(r, all[1].token));
         resolver_close(r);
         jwt_ref(all[0].token);
         clean(dir, all, 1);
@@ -174,7 +174,7 @@ static void test_only_a_push_replaces_an_unreadable_file(void)
     for (int start = 0; start < 2; start++) {
         struct resolver *r = open_trusting(&o, start == 0 ? disk_posix() : &disk, 1000, err);
         CU_ASSERT_PTR_NOT_NULL_FATAL(r);
-        CU_ASSERT_EQUAL(resolver_keeps(r, all[1].token), start == 0);
+        CU_ASSERT_EQUAL(resolver_has_same_jwt(r, all[1].token), start == 0);
         CU_ASSERT_PTR_NULL(save(r, &all[0], 1000));
         resolver_close(r);
     }
@@ -186,7 +186,7 @@ static void test_only_a_push_replaces_an_unreadable_file(void)
     ops.open = disk_posix()->ops->open;
     all[1].token->issued--;
     CU_ASSERT_PTR_NULL(resolver_save(r, whole(&all[1]), all[1].token, true, 1000));
-    CU_ASSERT(resolver_keeps(r, all[0].token));
+    CU_ASSERT(resolver_has_same_jwt(r, all[0].token));
     resolver_close(r);
     jwt_text_unref(preload.text);
     clean(dir, all, 2);

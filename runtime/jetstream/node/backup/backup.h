@@ -16,10 +16,10 @@
  *
  * Owner thread: the stream's loop, unless a function names another. */
 
-/* Prepares a backup of an open stream and its consumers as they are now, and sends nothing yet. Takes
- * ownership of `elsewhere`, the consumers that other servers may lead; the transfer fails if the state of one
- * stays unknown. A request without a deliver subject only takes or releases a lease (lease.h). Returns false
- * with the failure. */
+/* Prepares a backup of an open stream and its consumers as they are now, but sends nothing yet. Takes
+ * ownership of `elsewhere`, the consumers that other servers may lead; the backup fails if any of their
+ * states stays unknown. A request without a deliver subject only takes or releases a lease (lease.h). On
+ * failure it returns false and fills in the js_failure. */
 bool js_snapshot_begin(struct hosted_stream *, const struct js_task *, struct js_saved_consumer *elsewhere,
                        struct js_failure *);
 /* Lets the oldest prepared snapshot send its chunks. Call it after the reply to its request was sent. */

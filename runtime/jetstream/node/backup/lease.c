@@ -12,7 +12,7 @@ struct js_lease {
     struct sub *renewals;
     struct net_timer lapse;
     uint64_t token;  /* from stream_lease_take */
-    uint64_t losses; /* the result of stream_losses when the lease began */
+    uint64_t losses; /* stream_losses at the start. The lease is void once the stream loses messages. */
     bool is_used;
     char id[JS_LEASE_ID_MAX + 1];
 };
@@ -52,15 +52,15 @@ static struct js_lease *find(const struct hosted_stream *h, slice id)
     return l;
 }
 
-/* Returns whether the lease is valid. A rollback invalidates the consumer states that it has recorded. */
-static bool holds(const struct js_lease *l)
+/* Returns whether the lease is valid. A rollback of the stream invalidates its recorded consumer states. */
+static bool is_lease_valid(const struct js_lease *l)
 {
-    return l != NULL && stream_lease_holds(l->stream->engine, l->token) &&
+    return l != NULL && stream_lease_is_valid(l->stream->engine, l->token) &&
            stream_losses(l->stream->engine) == l->losses;
 }
 
-bool js_lease_take(struct hosted_stream *h, slice id, struct js_saved_consumer *consumers,
-                   struct js_failure *why)
+bool js_lease_start(struct hosted_stream *h, slice id, struct js_saved_consumer *consumers,
+                    struct js_failure *why)
 {
     JS_ASSERT_OWNER(h->shard);
     unsigned count = 0;
@@ -89,14 +89,14 @@ bool js_lease_take(struct hosted_stream *h, slice id, struct js_saved_consumer *
     return true;
 }
 
-bool js_lease_take_consumer_states(struct hosted_stream *h, slice id, struct js_saved_consumer **consumers)
+bool js_lease_extract_saved_consumers(struct hosted_stream *h, slice id, struct js_saved_consumer **consumers)
 {
     struct js_lease *l = find(h, id);
-    if (l != NULL && l->is_used) { /* A second backup uses the current consumer states. */
+    if (l != NULL && l->is_used) { /* A second backup under one lease gets the current states. */
         end(l);
         return false;
     }
-    if (!holds(l))
+    if (!is_lease_valid(l))
         return false;
     js_saved_free(*consumers);
     *consumers = l->consumers;
@@ -109,7 +109,7 @@ bool js_lease_release(struct hosted_stream *h, slice id, struct js_failure *why)
 {
     JS_ASSERT_OWNER(h->shard);
     struct js_lease *l = find(h, id);
-    bool has_held = holds(l) && l->is_used;
+    bool has_held = is_lease_valid(l) && l->is_used;
     if (l != NULL)
         end(l);
     return has_held || js_fail_text(why, JS_ERR_STREAM_SNAPSHOT, "%s", "the lease has lapsed");

@@ -425,8 +425,8 @@ static bool add_consumers(struct js_saved_consumer **list, const struct hosted_s
     return true;
 }
 
-/* Sets the snapshot's `items`. */
-static void list_consumers(struct js_snapshot *s)
+/* Builds the array s->items from the list s->consumers. */
+static void build_consumer_array(struct js_snapshot *s)
 {
     size_t count = 0;
     for (const struct js_saved_consumer *k = s->consumers; k != NULL; k = k->next)
@@ -446,9 +446,9 @@ static int64_t write_history(void *ctx, struct byte_buf *sources)
     return stream_last_time(h->engine);
 }
 
-/* Starts the transfer if the request's reply has failed, because js_snapshot_start_sending is not called
- * then. The next request would otherwise start this transfer in place of its own. */
-static void start_late(void *ctx)
+/* Starts the transfer if the request's reply could not be sent, so js_snapshot_start_sending was not called.
+ * That function starts the oldest waiting transfer, so the next request would start this one. */
+static void start_backup_whose_reply_failed(void *ctx)
 {
     struct js_snapshot *s = ctx;
     s->heard = s->stream->shard->loop->now;
@@ -462,13 +462,13 @@ static void refuse_failed_consumer(void *why, slice name)
                  LOG_SLICE(name));
 }
 
-/* Takes a lease, and ownership of `consumers`. It fails if a consumer's state is unknown, because the later
- * backup would fail even if that consumer had a leader by then. */
-static bool take_lease(struct hosted_stream *h, const struct js_snapshot_request *r,
-                       struct js_saved_consumer *consumers, struct js_failure *why)
+/* Starts a lease, and takes ownership of `consumers`. The lease records the states of the stream's consumers
+ * for the later backup, so this fails if one of those states is unknown. */
+static bool start_lease(struct hosted_stream *h, const struct js_snapshot_request *r,
+                        struct js_saved_consumer *consumers, struct js_failure *why)
 {
     if ((r->no_consumers || add_consumers(&consumers, h)) && first_consumer_without_state(consumers) == NULL)
-        return js_lease_take(h, r->lease, consumers, why);
+        return js_lease_start(h, r->lease, consumers, why);
     js_saved_free(consumers);
     return js_fail_text(why, JS_ERR_STREAM_SNAPSHOT, "%s", "failed to get the states of the consumers");
 }
@@ -488,7 +488,7 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     }
     assert(!r->releases || elsewhere == NULL);
     if (r->deliver_subject.len == 0)
-        return r->releases ? js_lease_release(h, r->lease, why) : take_lease(h, r, elsewhere, why);
+        return r->releases ? js_lease_release(h, r->lease, why) : start_lease(h, r, elsewhere, why);
     if (r->runs)
         stream_begin_recording_server_runs(h->engine);
     struct js_snapshot *s = must_calloc(1, sizeof *s);
@@ -513,10 +513,10 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     internal_sub_init(&s->box, h->shard->delivery, (size_t)s->slots + 1024, (size_t)16 << 20, read_ack);
     s->next = h->snapshots;
     h->snapshots = s;
-    bool ok = is_whole && (js_lease_take_consumer_states(h, r->lease, &s->consumers) || r->no_consumers ||
+    bool ok = is_whole && (js_lease_extract_saved_consumers(h, r->lease, &s->consumers) || r->no_consumers ||
                            add_consumers(&s->consumers, h));
     if (ok)
-        list_consumers(s);
+        build_consumer_array(s);
     ok = ok &&
          js_subscribe(&s->box, h->account, &s->acks, 0, "$JS.SNAPSHOT.ACK.%s.%.*s.>", h->name, JS_ID_LEN,
                       s->id) &&
@@ -527,6 +527,7 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     }
     backup_set_history(s->backup, write_history, h);
-    net_arm(h->shard->loop, &s->look, h->shard->loop->now + INTEREST_WAIT_NS, start_late, s);
+    net_arm(h->shard->loop, &s->look, h->shard->loop->now + INTEREST_WAIT_NS, start_backup_whose_reply_failed,
+            s);
     return true;
 }

@@ -166,7 +166,7 @@ bool js_node_joins(struct js_node *n, bool same_domain)
     return n->cluster == NULL ? same_domain : js_cluster_joins(n->cluster, same_domain);
 }
 
-bool js_node_is_independent_of_hub(const struct js_node *n)
+bool js_node_is_outside_hub_meta_group(const struct js_node *n)
 {
     return n->cluster != NULL && !js_hub_leads(n->cluster);
 }

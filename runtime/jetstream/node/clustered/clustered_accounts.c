@@ -21,7 +21,7 @@ static const struct accounts_ref *accounts_of(const struct js_clustered *c)
 /* Returns whether JetStream lacks the account, and the resolver may be able to load it. */
 static bool is_missing(const struct js_clustered *c, slice account)
 {
-    if (js_node_is_off(c->node) || catalog_account(c->node->meta, account) != NULL ||
+    if (js_node_is_off(c->node) || catalog_find_account(c->node->meta, account) != NULL ||
         !accounts_can_load(accounts_of(c), account))
         return false;
     return accounts_find(accounts_now(accounts_of(c)), account) == NULL ||

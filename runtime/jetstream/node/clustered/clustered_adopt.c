@@ -343,7 +343,7 @@ bool js_adopt_step(struct js_clustered *c, bool current)
         log_limited_key(c->node->options.log, LOG_ERR, SLICE_LIT(ADOPT_LIST_FILE),
                         "JetStream could not record its adoption in \"%s\": %s", c->node->dir,
                         store_rc_text(rc));
-    /* The adoption has not ended while the old list is on the disk. */
+    /* An announcement without streams ends the adoption, so skip it if ADOPT_LIST_FILE was not updated. */
     if (!p.announced.failed && (rc == STORE_OK || p.announced.len > ID_LEN + 1))
         js_clustered_publish(c, SLICE_LIT(PREFIX ANNOUNCE), SLICE_EMPTY, buf_view(&p.announced));
     d->undecided = p.announced.len != ID_LEN + 1 || d->former[0] != '\0';
@@ -410,10 +410,10 @@ static struct catalog_account *account_for_offer(void *ctx, slice name)
     struct js_clustered *c = ctx;
     return !account_dir_is_usable(name) || js_clustered_lacks_account(c, name)
                ? NULL
-               : catalog_account(c->node->meta, name);
+               : catalog_find_account(c->node->meta, name);
 }
 
-static bool is_silent_member(void *clustered, slice id)
+static bool is_unresponsive_member(void *clustered, slice id)
 {
     struct js_clustered *c = clustered;
     const struct raft_status meta = js_group_state(js_cluster_meta(c->node->cluster));
@@ -421,11 +421,11 @@ static bool is_silent_member(void *clustered, slice id)
     return js_group_has_member(&meta, server) && !js_clustered_member_responds(c, server);
 }
 
-bool js_adopt_check_consumer_delete(struct js_clustered *c, const struct js_task *t, struct js_failure *why)
+bool js_adopt_may_delete_consumer(struct js_clustered *c, const struct js_task *t, struct js_failure *why)
 {
     return t->kind != JS_CONSUMER_DELETE ||
            !announcements_is_stream_on_silent_server(&c->announcements, t->account, t->stream,
-                                                     is_silent_member, c) ||
+                                                     is_unresponsive_member, c) ||
            js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);
 }
 

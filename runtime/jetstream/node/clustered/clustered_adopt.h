@@ -1,9 +1,9 @@
-/* clustered_adopt.h: has the cluster assign to this server the streams that it brings along.
+/* clustered_adopt.h: makes the cluster assign to this server the streams that it already stores.
  *
  * A single server that joins a cluster lists its streams and consumers (adopt_list.h), and so do the commands
  * of `midge store` that put one into a member's store. The server offers the listed ones to the meta leader
- * until each is *decided*: the table has it, or it is set aside (clustered_stored.c). Nothing else is
- * adopted. A renamed server likewise requests the streams that its former name had alone.
+ * until each is *decided*: it has an assignment, or its directory is set aside (clustered_stored.c). Nothing
+ * else is adopted. A renamed server likewise requests the streams that were assigned only to its former name.
  *
  * Until then /healthz fails, and no client may create a stream or consumer in the place of a listed one:
  *
@@ -11,8 +11,8 @@
  *      replies with error 10008 to requests that would create one, or be told that it does not exist.
  *   2. A request can overtake the first announcement. So the server marks its own clients' requests
  *      (delivery_host.js_joining), and a leader without an announcement refuses them in the same way.
- *   3. A server that falls silent meanwhile may offer a consumer again, so none of that stream is deleted
- * until the server has returned or is removed.
+ *   3. A server that falls silent meanwhile may offer a consumer again, so that stream's consumers stay
+ *      until the server has returned or is removed.
  *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_ADOPT_H
@@ -43,7 +43,7 @@ bool js_adopt_is_on_former_name(const struct js_clustered *, const struct asset_
 /* ---- the receiving servers ---- */
 
 /* [meta leader] Refuses to delete a consumer while an unresponsive server may still offer it for adoption. */
-bool js_adopt_check_consumer_delete(struct js_clustered *, const struct js_task *, struct js_failure *);
+bool js_adopt_may_delete_consumer(struct js_clustered *, const struct js_task *, struct js_failure *);
 /* Handles a message on $SYS.JSC.`what`. Returns false if it is none of this module's. */
 bool js_adopt_receive(struct js_clustered *, slice what, slice body);
 

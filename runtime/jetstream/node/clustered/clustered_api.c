@@ -23,7 +23,7 @@
 
 #define REQUESTS_MAX       100000
 #define REQUESTS_MAX_BYTES ((size_t)256 << 20)
-#define ROOM_WAIT          (2 * NS_PER_SECOND) /* longer than a round of usage reports */
+#define ROOM_WAIT          (2 * NS_PER_SECOND) /* A request awaits quota this long: over one report round. */
 #define ROOM_STEP          (200 * NS_PER_MS)
 
 enum tag { TAG_API, TAG_STREAM_INFO, TAG_CONSUMER_INFO, TAG_REPORT, TAG_ANSWER, TAG_USAGE, TAG_HANDOVER };
@@ -118,7 +118,7 @@ enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const s
     if (!asset_group_has(g, slice_str(c->self)))
         return group_lingers(g, slice_str(c->self)) ? role_of_removed(c, s, a) : API_ABSENT;
     struct hosted_stream *h = js_node_hosted(c->node, s->account, s->name);
-    const struct catalog_account *shown = h == NULL ? catalog_account(c->node->meta, s->account) : NULL;
+    const struct catalog_account *shown = h == NULL ? catalog_find_account(c->node->meta, s->account) : NULL;
     if (h == NULL && s->stopped == NULL && (shown == NULL || catalog_stream(shown, s->name) == NULL))
         /* The table is still being read or caught up, so the API does not know the stream yet. */
         return API_FOLLOWS;
@@ -147,7 +147,7 @@ enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const s
 static bool may_have_moved(const struct js_clustered *c, const struct meta_engine *table, slice stream)
 {
     const struct asset_stream *old = meta_engine_stream(table, SLICE_LIT("$G"), stream);
-    if (old == NULL || catalog_account(c->node->meta, old->account) != NULL ||
+    if (old == NULL || catalog_find_account(c->node->meta, old->account) != NULL ||
         old->now->group.peers.count != 1)
         return false;
     const struct raft *meta = raft_node_raft(raft_group_node(js_cluster_meta(c->node->cluster)));
@@ -211,7 +211,7 @@ static bool cannot_describe(struct js_clustered *c, slice account, slice stream)
     return s != NULL && js_clustered_role(c, s, NULL) == API_LEADERLESS;
 }
 
-/* That is possible if a quorum is offline, or has been silent for nearly an election timeout. */
+/* Returns true if no quorum is online, or none has responded for nearly an election timeout. */
 static bool may_have_lost_leadership(const struct js_clustered *c)
 {
     const struct raft_group *meta = js_cluster_meta(c->node->cluster);
@@ -240,7 +240,7 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
         return JS_REFUSE;
     }
     if (scene.leader && (asked == JS_SCOPE_STREAM || asked == JS_SCOPE_STREAM_INFO) &&
-        js_clustered_stream_on_removed_servers(c, account, stream) != NULL)
+        js_clustered_find_abandoned_stream(c, account, stream) != NULL)
         return JS_HANDLE_HERE;
     enum js_disposition d = api_responder(&scene, asked, account, stream, consumer, why);
     if (d == JS_HANDLE_HERE && asked == JS_SCOPE_STREAM_INFO && cannot_describe(c, account, stream)) {
@@ -258,7 +258,7 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
         js_fail(why, name.consumer.len > 0 ? JS_ERR_CONSUMER_NOT_FOUND : JS_ERR_STREAM_NOT_FOUND);
         return JS_REFUSE_LATER; /* The creation is not committed, so its servers may not know of it. */
     }
-    /* If another leader was elected, a list or a "not found" from here could miss what it has created. */
+    /* A newer meta leader may have created streams or consumers that a reply from here would miss. */
     if (d == JS_HANDLE_HERE && scene.leader && c->api->is_read && asked != JS_SCOPE_SYSTEM &&
         (asked == JS_SCOPE_META || !has_asset(scene.table, &name)) &&
         atomic_load(&c->node->stale_reads) != JS_STALE_ALL && may_have_lost_leadership(c)) {
@@ -331,7 +331,7 @@ bool js_clustered_defer_error_reply(void *node, slice reply, const struct js_fai
     return true;
 }
 
-/* A "not found" that waits until the meta leader is confirmed, because a successor may know the name. */
+/* A "not found" reply, delayed until a quorum confirms this meta leader. A newer one may know the name. */
 struct unknown_name {
     struct held_request held; /* Must be the first member. */
     struct leader_waiter waiter;
@@ -339,7 +339,8 @@ struct unknown_name {
     enum js_error error;
 };
 
-/* Sends the delayed "not found". The request is not retried, as it could take effect after later ones. */
+/* Sends the delayed "not found", or error 10008 if no quorum has confirmed this leader. The server does not
+ * execute the request again, because it could then take effect after later requests. */
 static void send_deferred_not_found(struct leader_waiter *w, enum leader_verdict verdict)
 {
     struct unknown_name *u = CONTAINER_OF(w, struct unknown_name, waiter);
@@ -369,8 +370,8 @@ static void defer_error_until_leader_confirmed(struct js_clustered *c, const str
     leader_check_wait(meta, &u->waiter);
 }
 
-/* The request lacks storage, and the next usage reports may show that a delete or purge has freed some. */
-static void defer_request_until_usage_reports(struct js_clustered *c, const struct internal_msg *m)
+/* Delays a request that failed for lack of storage, because new usage reports may show freed space. */
+static void wait_for_usage_reports(struct js_clustered *c, const struct internal_msg *m)
 {
     const bool is_first = c->api->for_room.queue.first == NULL;
     leader_wait_add(&c->api->for_room, c->node->api_shard, m);
@@ -442,7 +443,7 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
     c->api->may_wait_for_room = false;
     c->api->serving = SLICE_EMPTY;
     if (c->api->needs_room)
-        defer_request_until_usage_reports(c, l);
+        wait_for_usage_reports(c, l);
     else if (c->api->unknown_name != JS_OK)
         defer_error_until_leader_confirmed(c, l, c->api->unknown_name);
     send_due_replies(c);

@@ -35,7 +35,7 @@ struct clustered_api {
     struct leader_wait for_lead;
     struct leader_wait for_commit; /* Info requests for unknown assets, which the next commit may create. */
     struct leader_wait for_room;   /* Requests that lack storage, and wait for newer usage reports. */
-    /* These delay "not found" replies until a quorum has confirmed this meta leader. */
+    /* These two fields delay "not found" replies until a quorum has confirmed this meta leader. */
     struct group_member meta;
     struct held_budget unconfirmed;
 
@@ -47,14 +47,14 @@ struct clustered_api {
     bool needs_commit;                  /* The request waits in `for_commit`. */
     struct hosted_stream *needs_stream; /* The stream for whose leader the request waits, or NULL. */
     slice serving;                      /* The reply subject of the request. */
-    enum js_error unknown_name;         /* The refusal that waits in `unconfirmed`, or JS_OK. */
-    enum js_error refusal; /* The error for a request in the stage REQUEST_OVERDUE, if it is not 10008. */
+    enum js_error unknown_name;         /* A "not found" error held until a quorum confirms the leader. */
+    enum js_error refusal; /* The error for an overdue request. If JS_OK, it gets CLUSTER_NOT_AVAIL. */
     bool may_wait_for_room;
-    bool needs_room; /* The request waits in `for_room`. */
+    bool needs_room; /* The request lacks storage, and waits in `for_room` for newer usage reports. */
 };
 
 /* Subscribes to $JS.API.> and the internal subjects, and starts the usage reports. Returns false if a subject
- * is invalid or without a system account. */
+ * is invalid or there is no system account. */
 bool js_clustered_listen(struct js_clustered *);
 /* Returns the server with that ID, or NULL if it is unknown. */
 const struct js_peer *js_clustered_peer(const struct js_clustered *, slice id);
@@ -76,9 +76,9 @@ void js_clustered_send(struct js_clustered *, slice subject, struct codec_out *b
  * `disposition` callback of struct js_api_sink. */
 enum js_disposition js_clustered_responder(void *node, enum js_request_scope, slice account, slice stream,
                                            slice consumer, struct js_failure *);
-/* Returns whether the refusal of the current request is delayed. A request that lacks storage is served again
- * after newer usage reports, for up to two seconds. A "not found" waits until a quorum has confirmed the meta
- * leader. This is the `postpone` callback of struct js_api_sink. */
+/* Implements js_api_sink.postpone: returns true if it delays the error reply to the current request. A
+ * request that lacks storage is retried after newer usage reports, for up to two seconds. A "not found" waits
+ * until a quorum has confirmed the meta leader. */
 bool js_clustered_defer_error_reply(void *node, slice reply, const struct js_failure *);
 /* Returns this server's role for a stream, or for its consumer if that is not NULL. Every replica of a
  * consumer returns API_LEADS, because only the stream's loop knows the consumer's leader. */

@@ -1,8 +1,8 @@
 /* clustered_backup.h: collects the states of a stream's consumers from their leaders before a backup.
  *
- * A leader replies with the consumer's whole state. One on the Go server reports only its delivered sequence
- * and ack floor; if messages wait for an ack there, the consumer is saved at its ack floor, and delivers some
- * of them again after a restore.
+ * A leader replies with the consumer's whole state. A Go server reports only the delivered sequence and ack
+ * floor. Such a consumer with pending messages is saved at its ack floor, and may repeat deliveries after a
+ * restore.
  *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_BACKUP_H

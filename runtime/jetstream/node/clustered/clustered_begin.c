@@ -31,8 +31,8 @@ static bool has_removed_server(const struct js_clustered *c, const struct asset_
     return false;
 }
 
-const struct asset_stream *js_clustered_stream_on_removed_servers(const struct js_clustered *c, slice account,
-                                                                  slice stream)
+const struct asset_stream *js_clustered_find_abandoned_stream(const struct js_clustered *c, slice account,
+                                                              slice stream)
 {
     const struct asset_stream *s =
         c->lead == NULL ? NULL : meta_engine_stream(js_clustered_table(c), account, stream);
@@ -42,8 +42,8 @@ const struct asset_stream *js_clustered_stream_on_removed_servers(const struct j
                : NULL;
 }
 
-static bool restart_empty_on_other_servers(struct js_clustered *c, const struct asset_stream *s,
-                                           struct js_failure *why)
+static bool recreate_stream_empty(struct js_clustered *c, const struct asset_stream *s,
+                                  struct js_failure *why)
 {
     if (!meta_lead_recreate_stream_empty(c->lead, s->now, js_node_wall(c->node), why))
         return false;
@@ -59,9 +59,9 @@ bool js_clustered_begin_again(struct js_clustered *c, slice account, slice strea
     JS_ASSERT_API_LOOP(c->node);
     if (!js_stored_is_reviewed(c) || c->staging || c->failed)
         return js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);
-    const struct asset_stream *s = js_clustered_stream_on_removed_servers(c, account, stream);
+    const struct asset_stream *s = js_clustered_find_abandoned_stream(c, account, stream);
     if (s != NULL)
-        return restart_empty_on_other_servers(c, s, why);
+        return recreate_stream_empty(c, s, why);
     s = meta_engine_stream(c->table, account, stream);
     if (s == NULL)
         return js_fail(why, JS_ERR_STREAM_NOT_FOUND);

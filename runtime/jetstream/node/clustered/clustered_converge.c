@@ -387,8 +387,8 @@ static void reassign(struct converging *g, const struct asset_group *group)
         if (group->peers.items[i].len == sizeof(raft_id))
             g->peers[g->peer_count++] = raft_id_of((const char *)group->peers.items[i].ptr);
     }
-    /* This server's log may record its removal, in entries that the other members have lost. Those members
-     * still need its vote. */
+    /* Keep this server in the group's peer set although the assignment lacks it. The other members may have
+     * lost the log entry that removed it, and then still need its vote. */
     if (group_lingers(group, slice_str(c->self)) && g->peer_count < PEER_SET_MAX)
         g->peers[g->peer_count++] = raft_id_of(c->self);
     for (size_t i = 0; i < g->view.count && g->peer_count < PEER_SET_MAX; i++) {

@@ -131,7 +131,7 @@ static bool is_offline(struct js_clustered *c, const struct js_task *t)
 }
 
 /* Returns true if the task creates a consumer, and a server of its stream has no memory for one. */
-static bool lacks_memory(const struct js_clustered *c, const struct js_task *t)
+static bool lacks_memory_for_consumer(const struct js_clustered *c, const struct js_task *t)
 {
     const struct asset_stream *s = t->kind == JS_CONSUMER_CREATE
                                        ? meta_engine_stream(meta_lead_table(c->lead), t->account, t->stream)
@@ -165,15 +165,15 @@ static void propose_change(struct js_clustered *c, struct js_task *t)
     client.joining = false;
     bool offline = (removes || creates) && is_offline(c, t);
     /* The watchers and ordered consumers of nats.go retry only after error 10023 (insufficient resources). */
-    if ((offline && creates) || lacks_memory(c, t)) {
+    if ((offline && creates) || lacks_memory_for_consumer(c, t)) {
         js_task_end(c->node, t,
                     t->kind == JS_STREAM_CREATE ? JS_ERR_STREAM_OFFLINE : JS_ERR_INSUFFICIENT_RESOURCES);
         return;
     }
     if (t->kind == JS_MOVE || !slice_eq(client_info_owner(&client), t->account))
         rewrite_for_account(t, &client, &ask, &subject);
-    bool ok = js_adopt_check_consumer_delete(c, t, &why) && js_holder_allows(c, t, &why) &&
-              decide(c, t, &ask, &why);
+    bool ok =
+        js_adopt_may_delete_consumer(c, t, &why) && js_holder_allows(c, t, &why) && decide(c, t, &ask, &why);
     free(subject.ptr);
     /* The API has already removed the asset from the catalog, which must be restored. */
     if (removes && (why.error == JS_ERR_INSUFFICIENT_RESOURCES || why.error == JS_ERR_CLUSTER_NOT_AVAIL))
@@ -253,7 +253,7 @@ static void run_or_query(struct js_clustered *c, struct js_task *t)
     struct js_task_extras with = {.restore = NULL};
     struct js_failure why = {0};
     if (t->consumer.len == 0 && !slice_eq_str(t->subject, "$JS.API.STREAM.LIST") &&
-        js_clustered_stream_on_removed_servers(c, t->account, t->stream) != NULL) {
+        js_clustered_find_abandoned_stream(c, t->account, t->stream) != NULL) {
         js_fail_text(&why, JS_ERR_STREAM_OFFLINE_REASON, "%s", JS_ABANDONED_TEXT);
         complete_task(c, t, &(struct js_task_result){.failure = &why});
         return;

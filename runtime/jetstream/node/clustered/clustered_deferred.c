@@ -12,8 +12,8 @@
 struct clustered_deferred {
     struct clustered_deferred *next;
     struct js_clustered *clustered;
-    struct js_task *task;   /* NULL for a held reply */
-    char *to, *reply;       /* the subject and JSON body of a held reply */
+    struct js_task *task;   /* NULL if this entry only delays a reply */
+    char *to, *reply;       /* the subject and JSON body of the delayed reply */
     struct net_timer timer; /* fires at the deadline, or in the turn after a change */
     int64_t deadline;
     enum js_error outcome; /* For a delete, the result to reply with after the commit. */
@@ -52,7 +52,7 @@ static void complete_delete(const struct js_clustered *c, struct js_task *t, enu
 static void complete_proposal(struct js_clustered *c, struct js_task *t, bool committed)
 {
     if (committed && t->kind == JS_CONSUMER_PAUSE)
-        js_clustered_await_pause(c, t);
+        js_clustered_await_consumer_pause(c, t);
     else
         js_api_done(t, &(struct js_task_result){.elsewhere = !committed}, js_node_wall(c->node));
 }
@@ -92,8 +92,7 @@ static void review_held_task(void *ctx)
     free_deferred_entry(e);
 }
 
-/* Holds the task until `deadline` at the latest. */
-static void hold(struct js_clustered *c, struct js_task *t, int64_t deadline, enum js_error outcome)
+static void defer_task(struct js_clustered *c, struct js_task *t, int64_t deadline, enum js_error outcome)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct clustered_deferred *e = must_malloc(sizeof *e);
@@ -108,7 +107,7 @@ bool js_clustered_await_servers(struct js_clustered *c, struct js_task *t)
     int64_t deadline = c->log->led_since + TIMEOUT;
     if (c->node->api_loop->now >= deadline || !expects_more_servers(c))
         return false;
-    hold(c, t, deadline, JS_OK);
+    defer_task(c, t, deadline, JS_OK);
     return true;
 }
 
@@ -119,7 +118,7 @@ bool js_clustered_await_replicas(struct js_clustered *c, struct js_task *t)
     if (t->kind != JS_CONSUMER_CREATE || s == NULL || !s->now->group.has_desired ||
         s->now->group.peers.count >= (size_t)s->now->config.num_replicas || left <= 0 || left > TIMEOUT)
         return false;
-    hold(c, t, c->node->api_loop->now + left, JS_OK);
+    defer_task(c, t, c->node->api_loop->now + left, JS_OK);
     return true;
 }
 
@@ -128,12 +127,12 @@ void js_clustered_complete_delete(struct js_clustered *c, struct js_task *t, enu
     if (!has_target(c->table, t))
         complete_delete(c, t, outcome);
     else
-        hold(c, t, c->node->api_loop->now + TIMEOUT, outcome);
+        defer_task(c, t, c->node->api_loop->now + TIMEOUT, outcome);
 }
 
-static void hold_until_commit(struct js_clustered *c, struct js_task *t)
+static void defer_until_commit(struct js_clustered *c, struct js_task *t)
 {
-    hold(c, t, c->node->api_loop->now + TIMEOUT, JS_OK);
+    defer_task(c, t, c->node->api_loop->now + TIMEOUT, JS_OK);
     c->deferred->proposal = c->log->proposed;
     c->deferred->led_since = c->log->led_since;
 }
@@ -143,7 +142,7 @@ void js_clustered_confirm(struct js_clustered *c, struct js_task *t)
     if (c->log->committed == c->log->proposed)
         complete_proposal(c, t, true);
     else
-        hold_until_commit(c, t);
+        defer_until_commit(c, t);
 }
 
 void js_clustered_reply_after_commit(void *clustered, slice to, slice body)
@@ -153,7 +152,7 @@ void js_clustered_reply_after_commit(void *clustered, slice to, slice body)
         js_clustered_publish(c, to, SLICE_EMPTY, body);
         return;
     }
-    hold_until_commit(c, NULL);
+    defer_until_commit(c, NULL);
     c->deferred->to = must_copy_as_string(to.ptr, to.len);
     c->deferred->reply = must_copy_as_string(body.ptr, body.len);
 }

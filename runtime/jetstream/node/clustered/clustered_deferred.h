@@ -23,8 +23,9 @@ void js_clustered_complete_delete(struct js_clustered *, struct js_task *, enum 
 /* Completes the task with success after all entries that this leader has proposed so far are committed. The
  * client gets no reply if the server stops leading before that. */
 void js_clustered_confirm(struct js_clustered *, struct js_task *);
-/* Publishes a copy of the reply once the meta entries proposed so far are committed. A client thus learns of
- * a failed creation only after its removal is committed, which a new leader would not redo. */
+/* Publishes a copy of the reply once the meta entries proposed so far are committed. A failed create is thus
+ * reported only after the removal of its assignment is committed. With an earlier reply, a change of leader
+ * could leave the assignment in place although the client has seen an error. */
 void js_clustered_reply_after_commit(void *clustered, slice to, slice body);
 /* Reviews the held tasks in the next turn. Call it when the table, its leader or a server's state changes. */
 void js_clustered_wake_deferred(void *clustered);

@@ -224,7 +224,8 @@ static bool describe_consumer(const struct js_clustered *c, struct js_goal *g, c
     bool may_be_outdated = !moves_now && (k->recovered || k->predates_start || may_have_led(c, m));
     if ((m->stream->config.storage == STORE_FILE && !k->config.mem_storage) || !may_be_outdated)
         g->state = arena_copy(g->own.arena, k->state);
-    /* The state that makes the consumer wait for a reset applies only if the volume has no state for it. */
+    /* If this server's volume was replaced, a consumer without stored state waits until a client resets it.
+     */
     slice lost = consumer_assignment_state_after_loss(k, &m->stream->config);
     if (lost.len > 0 && !group_has_log(&k->group) && m->stream->config.storage == STORE_FILE &&
         (k->recovered || k->predates_start) && js_cluster_had_other_volume(c->node->cluster))
@@ -310,14 +311,14 @@ static void report_failure(struct js_clustered *c, slice account, const struct j
     js_clustered_failed(c, &t, &g->failure);
 }
 
-/* Handles a failed start. An assignment that is not revocable stays in the table, so this server tries again.
- * The client gets no error for a lack of memory or descriptors, which is temporary. */
-static void run_failed(struct js_clustered *c, struct js_goal *g)
+/* Handles a stream or consumer that failed to start. Unless its assignment can be revoked, this server
+ * retries. A lack of memory or file descriptors is temporary, so the client gets no error for it. */
+static void handle_failed_asset_start(struct js_clustered *c, struct js_goal *g)
 {
     slice account = g->account->account->name;
-    /* A lack of descriptors is not reported: the client would get the error before the creation is revoked.
-     */
-    const bool lacks_descriptors = g->restored == NULL && js_failure_lacks_descriptors(&g->failure);
+    /* If file descriptors are lacking, the server retries the start and reports no error. The client could
+     * otherwise be told of a failure while the assignment still exists. */
+    const bool lacks_descriptors = g->restored == NULL && js_failure_is_fd_shortage(&g->failure);
     g->revocable &= !lacks_descriptors;
     bool absent = g->result == JS_GOAL_ABSENT;
     bool passes = lacks_descriptors || (!g->revocable && js_failure_is_memory(&g->failure));
@@ -362,7 +363,7 @@ static void finished(struct js_goal *g)
     if (g->want == JS_WANT_REMOVED)
         removal_ended(c, g);
     else if (g->result != JS_GOAL_OPENED && g->result != JS_GOAL_UPDATED)
-        run_failed(c, g);
+        handle_failed_asset_start(c, g);
     else if (!g->shared && g->consumer.len == 0)
         js_holder_note_open(c, g->account->account->name, g->name, g->created);
 }

@@ -171,7 +171,7 @@ static bool has_skipped_its_fetch(const struct js_clustered *c, const struct met
            group_learner(&m->old_stream->group, slice_str(c->self), true);
 }
 
-/* Returns true if this server has just stopped being a learner for a file stream with one replica. */
+/* Returns true if this change promotes this server from learner to the only replica of a file stream. */
 static bool has_just_become_sole_replica(const struct js_clustered *c, const struct meta_change *m)
 {
     slice self = slice_str(c->self);
@@ -229,24 +229,24 @@ void js_holder_note(struct js_clustered *c, const struct meta_change *m)
         js_node_arm(c->node, &c->holder->timer, SOON, js_holder_report, c);
 }
 
-static bool is_only_copy_at_risk(const struct js_clustered *c, const struct asset_stream *s)
+static bool is_sole_replica_at_risk(const struct js_clustered *c, const struct asset_stream *s)
 {
     return has_only_copy(c, s->now) && !js_holder_accepts_loss(c, s->now);
 }
 
-void js_holder_close_outdated_streams(void *clustered)
+void js_holder_close_rolled_back_streams(void *clustered)
 {
     struct js_clustered *c = clustered;
     if (c->ended || !js_cluster_is_volume_outdated(c->node->cluster) || !js_stored_is_current(c) ||
         c->staging || c->failed)
         return;
     for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);) {
-        if (is_only_copy_at_risk(c, w.stream))
+        if (is_sole_replica_at_risk(c, w.stream))
             js_stored_set_mark(c, w.stream->now, MARK_PARTIAL, true);
     }
     js_stored_sync_marks(c);
     for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);) {
-        if (is_only_copy_at_risk(c, w.stream) &&
+        if (is_sole_replica_at_risk(c, w.stream) &&
             js_node_hosted(c->node, w.stream->account, w.stream->name) != NULL)
             js_clustered_run_again(c, w.stream);
     }

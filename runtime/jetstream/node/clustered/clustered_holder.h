@@ -34,9 +34,9 @@ enum copy_holder js_holder_of(const struct js_clustered *, const struct stream_a
 /* Updates the stream's marker files after a change of its assignment, and schedules js_holder_report if
  * needed. Call it for every change of the table. */
 void js_holder_note(struct js_clustered *, const struct meta_change *);
-/* If this server runs on an earlier snapshot of its volume, marks and closes the streams that have no other
- * copy. Does nothing until this server has the current assignments. */
-void js_holder_close_outdated_streams(void *clustered);
+/* If this server's volume was rolled back to a snapshot, sets MARK_PARTIAL on the streams that have no other
+ * copy, and closes them. Does nothing until this server has the current assignments. */
+void js_holder_close_rolled_back_streams(void *clustered);
 /* Marks this volume as having the stream's only copy (MARK_HELD), if it has it. Call it when a stream without
  * a Raft group has been opened or updated. */
 void js_holder_note_open(const struct js_clustered *, slice account, slice stream, int64_t created);

@@ -179,7 +179,7 @@ static bool enqueue(struct late_origin *o, const struct internal_msg *m, enum ve
     return true;
 }
 
-/* Returns the record of the server that requests come from. The table of peers bounds their number. */
+/* Returns the record of a server that forwards requests. There is at most one per known peer. */
 static struct late_origin *origin_of(struct js_clustered *c, raft_id id)
 {
     char name[9];

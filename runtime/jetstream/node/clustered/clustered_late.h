@@ -1,10 +1,10 @@
 /* clustered_late.h: keeps a new leader from carrying out a request that an earlier leader has answered.
  *
  * Every server receives a copy of each API request. A copy that a stalled route delays past an election would
- * repeat an update, a delete or a purge, and undo what clients have done since. A new leader therefore holds
- * such a change and asks its "origin", the server that imported it from the client, whether it still waits
- * for a reply. Messages from one server arrive in order, so the requests that follow the origin's first reply
- * were sent after the election, and do not wait.
+ * repeat an update, a delete or a purge, and undo what clients have done since. A new leader therefore delays
+ * such a request and queries its "origin", the server that imported it from the client, whether the reply is
+ * still outstanding. Messages from one server arrive in order, so the requests that follow the origin's first
+ * reply were sent after the election, and do not wait.
  *
  * Limits: a request is dropped if its origin is silent for four seconds, or 64 MiB of requests wait. Requests
  * from a Go server are not checked. assignments/served.h checks the system account's.

@@ -13,7 +13,7 @@
 
 #include "jetstream/node/clustered/clustered.h"
 
-/* Allocates `marks`, which free() frees. */
+/* Allocates this module's state, js_clustered.marks. The caller later passes it to free(). */
 void js_marks_open(struct js_clustered *);
 /* Reports that the goals of all applied entries are posted, so that each shard soon gets a mark with the
  * applied index. */

@@ -543,7 +543,7 @@ const struct js_meta_upper js_clustered_upper = {
     .raft = {.apply = on_apply, .apply_snapshot = on_snapshot, .note = on_note, .refused = on_refused},
     .peers_changed = js_clustered_wake_deferred,
     .has_compared = has_compared,
-    .review_outdated = js_holder_close_outdated_streams,
+    .review_outdated = js_holder_close_rolled_back_streams,
     .begin_again = begin_table_rebuild,
     .oldest_stream = oldest_stream,
     .kept_out_changed = js_clustered_exclusion_changed};

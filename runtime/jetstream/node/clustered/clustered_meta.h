@@ -35,7 +35,7 @@ struct clustered_meta {
 /* The meta group's callbacks. Their context is a struct js_clustered. */
 extern const struct js_meta_upper js_clustered_upper;
 
-/* Creates the empty table, before the meta group starts. */
+/* Creates the empty table of assignments. Call it before the meta group starts. */
 void js_clustered_open_table(struct js_clustered *);
 /* Stops the snapshots and frees the leader's state. The table stays until js_clustered_free. */
 void js_clustered_close_table(struct js_clustered *);

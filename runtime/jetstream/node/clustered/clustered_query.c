@@ -136,7 +136,7 @@ static const struct codec_json_field pause_rows[] = {
 static const struct codec_json_table pause_table =
     CODEC_JSON_TABLE("server.ConsumerInfo", struct pause_info, pause_rows);
 
-static bool is_paused_in_consumer_info(slice body)
+static bool info_shows_pause(slice body)
 {
     struct pause_info info = {.paused = false};
     struct js_failure unread = {0};
@@ -147,8 +147,8 @@ static bool is_paused_in_consumer_info(slice body)
     return paused;
 }
 
-/* Returns whether the consumer is paused by its assignment, but has a quorum online that could deliver. */
-static bool is_paused_consumer_with_quorum(struct js_clustered *c, const struct js_task *t)
+/* The reply to a pause request waits if the assignment says paused and a quorum of replicas is online. */
+static bool must_wait_until_consumer_pauses(struct js_clustered *c, const struct js_task *t)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, t->account, t->stream);
     const struct consumer_assignment *a = s == NULL ? NULL : meta_engine_consumer(s, t->consumer);
@@ -162,7 +162,7 @@ static void poll_leader_until_consumer_paused(void *ctx)
     struct clustered_query *q = ctx;
     struct js_clustered *c = q->clustered;
     const struct js_task *t = q->task;
-    bool is_due = !is_paused_consumer_with_quorum(c, t);
+    bool is_due = !must_wait_until_consumer_pauses(c, t);
     if (is_due || q->waited >= TIMEOUT) {
         js_api_done(js_clustered_query_free(q), &(struct js_task_result){.elsewhere = !is_due},
                     js_node_wall(c->node));
@@ -175,7 +175,7 @@ static void poll_leader_until_consumer_paused(void *ctx)
                             SLICE_EMPTY);
 }
 
-void js_clustered_await_pause(struct js_clustered *c, struct js_task *t)
+void js_clustered_await_consumer_pause(struct js_clustered *c, struct js_task *t)
 {
     JS_ASSERT_API_LOOP(c->node);
     struct clustered_query *q = js_clustered_query_new(c, t, poll_leader_until_consumer_paused);
@@ -191,7 +191,7 @@ void js_clustered_on_reply(struct js_clustered *c, slice subject, slice body)
         js_converge_on_reply(c, id, body);
     else if (a->task->kind == JS_STREAM_SNAPSHOT)
         js_clustered_backup_on_reply(a, body);
-    else if (a->task->kind != JS_CONSUMER_PAUSE || is_paused_in_consumer_info(body))
+    else if (a->task->kind != JS_CONSUMER_PAUSE || info_shows_pause(body))
         js_api_done(js_clustered_query_free(a), &(struct js_task_result){.object = body},
                     js_node_wall(c->node));
 }

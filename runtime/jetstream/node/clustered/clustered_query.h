@@ -21,7 +21,7 @@ struct clustered_query {
     struct js_saved_consumer *consumers; /* The consumers that a backup collects. */
     size_t missing;                      /* The number of those consumers whose leaders have not replied. */
 };
-/* Returns a query with a new token. The `timeout` callback is called with the query after four seconds. */
+/* Creates the record of a request to other servers, with a new reply token. `timeout` gets it after 4 s. */
 struct clustered_query *js_clustered_query_new(struct js_clustered *, struct js_task *,
                                                void (*timeout)(void *));
 /* Frees the query and its consumers. Returns its task, which is not completed. */
@@ -32,7 +32,7 @@ struct js_task *js_clustered_query_free(struct clustered_query *);
 void js_clustered_query(struct js_clustered *, struct js_task *);
 /* Replies to a committed pause request once the consumer's leader confirms the pause. The client gets no
  * reply if that takes four seconds. */
-void js_clustered_await_pause(struct js_clustered *, struct js_task *);
+void js_clustered_await_consumer_pause(struct js_clustered *, struct js_task *);
 /* Sends one query, without a timeout or a retry. Its replies go to js_clustered_on_reply. */
 void js_clustered_send_query(struct js_clustered *, const char token[CLUSTERED_TOKEN],
                              const struct asset_name *, slice body);

@@ -94,7 +94,8 @@ static bool restart(struct js_account *a, const struct asset_stream *s, enum js_
     return true;
 }
 
-static struct clustered_reopen *schedule(struct js_account *, slice stream, bool closes, bool failed_again);
+static struct clustered_reopen *schedule_reopen(struct js_account *, slice stream, bool closes,
+                                                bool failed_again);
 
 /* Removes the replica's files and runs it again, or schedules that for later. `why->number` is the
  * js_removal_reason. A stream that no longer has a Raft group is left alone, because its files are the only
@@ -105,7 +106,7 @@ static void reset(struct js_account *a, slice stream, const struct js_args *why)
     if (s == NULL || !group_has_log(&s->now->group) ||
         restart(a, s, JS_WANT_EMPTIED, (enum js_removal_reason)why->number))
         return;
-    struct clustered_reopen *r = schedule(a, stream, false, false);
+    struct clustered_reopen *r = schedule_reopen(a, stream, false, false);
     r->reset = (struct js_args){.number = why->number, .identity = why->identity};
 }
 
@@ -121,7 +122,7 @@ static void on_probe_result(struct js_account *a, slice name, const struct js_ar
         log_inf(a->node->options.log, "JetStream cluster stream '%.*s > %.*s' is opened again",
                 LOG_SLICE(s->account), ROOT_TEXT(name));
     else
-        schedule(a, name, group_has_log(&s->now->group), false);
+        schedule_reopen(a, name, group_has_log(&s->now->group), false);
 }
 
 /* [stream's loop] Checks whether the stream may be closed, which requires that all its data is durable, and
@@ -165,7 +166,7 @@ static void on_reopen_timer(void *ctx)
     if (postponed.identity != NULL)
         reset(r->account, name, &postponed);
     else if (table_may_be_ahead_of_goals(c) || (!closes && must_postpone_open(c, s)))
-        schedule(r->account, name, closes, false);
+        schedule_reopen(r->account, name, closes, false);
     else if (closes)
         js_call_stream(h->shard, h, probe, (struct js_args){.in_order = true});
     else
@@ -174,7 +175,8 @@ static void on_reopen_timer(void *ctx)
 
 /* Schedules an attempt to reopen the stream, unless one is due already. `failed_again` doubles the delay.
  * Returns the record. */
-static struct clustered_reopen *schedule(struct js_account *a, slice stream, bool closes, bool failed_again)
+static struct clustered_reopen *schedule_reopen(struct js_account *a, slice stream, bool closes,
+                                                bool failed_again)
 {
     struct js_clustered *c = a->node->clustered;
     struct clustered_reopen **at = find(c, a, stream), *r = *at;
@@ -197,7 +199,7 @@ void js_reopen_schedule(struct js_account *a, slice stream, const struct hosted_
 {
     JS_ASSERT_API_LOOP(a->node);
     if (assignment_of(a, stream, h) != NULL)
-        schedule(a, stream, closes, true);
+        schedule_reopen(a, stream, closes, true);
 }
 
 void js_reopen_cancel(struct js_clustered *c, slice account, slice stream)

@@ -141,9 +141,9 @@ static struct clustered_restored_consumer **find(struct js_clustered *c, slice a
     return at;
 }
 
-/* Returns the link to the entry, after adding it if necessary. */
-static struct clustered_restored_consumer **entry(struct js_clustered *c, slice account,
-                                                  const struct stream_assignment *s, slice consumer)
+/* Finds or adds the entry for a restored consumer, and returns the list pointer that points to it. */
+static struct clustered_restored_consumer **
+find_or_add_entry(struct js_clustered *c, slice account, const struct stream_assignment *s, slice consumer)
 {
     struct clustered_restored_consumer **at = find(c, account, s, consumer);
     if (*at != NULL)
@@ -171,7 +171,7 @@ static void refuse(struct js_clustered *c, slice account, const struct stream_as
                               .stream = s->config.name,
                               .consumer = k->name,
                               .created = js_time_ns(k->created)};
-    struct clustered_restored_consumer *b = *entry(c, account, s, k->name);
+    struct clustered_restored_consumer *b = *find_or_add_entry(c, account, s, k->name);
     struct js_failure why = {0};
     if (b != NULL)
         b->refused = t.created;
@@ -228,7 +228,7 @@ static bool prepare_consumer_request(struct js_clustered *c, const struct asset_
                                      const struct found_consumer *k, struct js_failure *why)
 {
     struct js_failure excess = {0};
-    struct clustered_restored_consumer **at = entry(c, s->account, s->now, k->name);
+    struct clustered_restored_consumer **at = find_or_add_entry(c, s->account, s->now, k->name);
     if (*at == NULL)
         return false;
     (*at)->request.len = 0;
@@ -314,8 +314,8 @@ static void check_consumer_settings(const struct js_clustered *c, const struct j
     }
 }
 
-/* Asks the meta leader to remove a stream whose restore has failed in this process, and repeats that until it
- * is gone. */
+/* Requests the meta leader to remove a stream whose restore has failed in this process, and retries until the
+ * stream is gone. */
 static void remove_failed_restore(struct js_account *a, slice stream, int64_t created)
 {
     struct js_clustered *c = a->node->clustered;
@@ -326,7 +326,7 @@ static void remove_failed_restore(struct js_account *a, slice stream, int64_t cr
     log_wrn(c->node->options.log,
             "JetStream removes stream '%.*s > %.*s', because its restore was not completed",
             LOG_SLICE(s->account), LOG_SLICE(stream));
-    struct clustered_restored_consumer *b = *entry(c, s->account, s->now, SLICE_EMPTY);
+    struct clustered_restored_consumer *b = *find_or_add_entry(c, s->account, s->now, SLICE_EMPTY);
     if (b != NULL)
         codec_out_put(&b->request, s->now->group.name);
     else

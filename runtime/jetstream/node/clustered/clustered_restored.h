@@ -18,8 +18,8 @@
 struct clustered_restored {
     struct clustered_restored_consumer *consumers; /* The list of restored consumers that the table lacks. */
     struct net_timer timer;
-    /* The Raft group names of the streams that js_clustered_keep_unrestored_offline keeps offline. Each value
-     * is the allocated name. */
+    /* The Raft group names of the streams that stay offline, because their restore has left no message of the
+     * backup on any replica. Each value is the allocated name. */
     struct names unrestored;
 };
 
@@ -35,8 +35,8 @@ bool js_clustered_restore_intercepts(struct js_clustered *, const struct meta_ch
 /* Requests the consumers of a stored stream that an earlier process has restored, and runs the stream when
  * the table has them. */
 void js_clustered_resume_restore(struct js_clustered *, const struct asset_stream *);
-/* Keeps the replicated stream with that creation time offline, because no replica has its backup. It is not
- * deleted, because this volume may be a snapshot from before the end of the restore. */
+/* Keeps a replicated stream offline whose restore has left no message of the backup on any replica. The
+ * stream is not deleted, because this volume may have been rolled back to before the restore finished. */
 void js_clustered_keep_unrestored_offline(struct js_account *, slice stream, int64_t created);
 bool js_clustered_is_restore_incomplete(const struct js_clustered *, const struct stream_assignment *);
 /* Call it when the stream or restore with that creation time has left this server. A later turn runs the

@@ -32,7 +32,7 @@ void js_clustered_rebuild_view(struct js_clustered *c, const struct meta_engine 
 {
     JS_ASSERT_API_LOOP(c->node);
     for (const struct js_account *a = c->node->accounts; a != NULL; a = a->next) {
-        struct catalog_account *m = catalog_account(c->node->meta, a->account->name);
+        struct catalog_account *m = catalog_find_account(c->node->meta, a->account->name);
         if (m != NULL && !meta_view_rebuild(m, table))
             js_clustered_out_of_memory(c);
     }
@@ -167,8 +167,7 @@ static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool 
         forget_stream(c, m);
     switch (v.action) {
     case COPY_RUN:
-        /* The replica's directory starts empty, so write a marker file, or a later start assumes a restore.
-         */
+        /* Without a marker file, a later start would mistake the empty directory for a finished restore. */
         if (of_stream && runs && e.is_replicated && copy_lacks_backup(&e)) {
             js_stored_set_mark(c, m->stream, MARK_RECEIVING, true);
             js_stored_sync_marks(c);
@@ -247,13 +246,13 @@ static bool make_room_for_consumer(struct js_clustered *c, const struct meta_cha
     return js_delete_local_consumer(js_account_find(c->node, m->account), surplus, JS_REMOVAL_REQUESTED);
 }
 
-/* Frees the contents (hosted/dormant.h) of a closed stream that was deleted or has left this server. */
+/* Frees the dormant stream (hosted/dormant.h) if the stream was deleted or moved off this server. */
 static void drop_obsolete_dormant_stream(const struct js_clustered *c, const struct meta_change *m)
 {
     struct js_account *a = js_account_find(c->node, m->account);
     if (a != NULL && m->consumer == NULL &&
         (m->effect == META_REMOVED || !js_clustered_runs_here(c, &m->stream->group)))
-        js_dormant_drop(a, m->stream->config.name);
+        js_dormant_drop_stream(a, m->stream->config.name);
 }
 
 /* Acts on one change of the table. Returns false on allocation failure, after which the call may be
@@ -275,7 +274,7 @@ static bool run_change(struct js_clustered *c, const struct meta_change *m, bool
         js_clustered_update_view(c, m);
     if (!make_room_for_consumer(c, m))
         return false;
-    if (m->effect == META_RUN && catalog_account(c->node->meta, m->account) == NULL) {
+    if (m->effect == META_RUN && catalog_find_account(c->node->meta, m->account) == NULL) {
         log_limited_key(
             c->node->options.log, LOG_WRN, m->account,
             "JetStream does not run the streams of account '%.*s': the account is missing, or has no "
@@ -401,7 +400,7 @@ void js_clustered_account(struct js_node *n, struct js_account *a)
     struct js_clustered *c = n->clustered;
     const struct names *streams =
         c->table == NULL || !c->settled ? NULL : meta_engine_streams(c->table, a->account->name);
-    struct catalog_account *shown = catalog_account(n->meta, a->account->name);
+    struct catalog_account *shown = catalog_find_account(n->meta, a->account->name);
     if (!c->settled && n->api_loop->now - n->began < JS_EARLY_NS)
         js_early_begin(a);
     js_stored_wake(c);

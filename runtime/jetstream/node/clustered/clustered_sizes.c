@@ -90,15 +90,15 @@ static void publish(struct js_clustered *c, struct byte_buf *report)
     buf_free(report);
 }
 
-void js_sizes_report(struct js_clustered *c, struct hosted_stream *h)
+void js_sizes_report_stream_if_due(struct js_clustered *c, struct hosted_stream *h)
 {
     struct byte_buf report = {0};
     add_if_due(c, h, smallest_limit(js_cluster_peers(c->node->cluster)) / 100, &report);
     publish(c, &report);
 }
 
-/* Returns the stream's size. A local replica is more up to date than its leader's report, unless it lags. */
-static uint64_t bytes_of(struct js_clustered *c, const struct js_account *a, slice stream)
+/* Returns the stream's bytes: the local size on its leader, else the larger of local and reported size. */
+static uint64_t stream_size_in_bytes(struct js_clustered *c, const struct js_account *a, slice stream)
 {
     struct hosted_stream *h = names_get(&a->streams, stream);
     const uint64_t reported = js_sizes_get(c, js_stream_key(a->account->name, stream)),
@@ -106,21 +106,21 @@ static uint64_t bytes_of(struct js_clustered *c, const struct js_account *a, sli
     return h != NULL && (hosted_stream_leads(h) || here > reported) ? here : reported;
 }
 
-bool js_sizes_has_quota_for_replicas(struct js_clustered *c, const struct catalog_stream *s,
-                                     const struct stream_config *next)
+bool js_sizes_fits_quota_after_scaling(struct js_clustered *c, const struct catalog_stream *s,
+                                       const struct stream_config *next)
 {
     const struct js_account *a = js_account_find(c->node, s->account->name);
     const unsigned from = usage_tier(s->config.num_replicas), to = usage_tier(next->num_replicas);
     if (a == NULL || from == to)
         return true;
-    /* The new replicas of other streams may not have reported their bytes yet. */
-    uint64_t assigned = 0, bytes = bytes_of(c, a, s->name);
+    /* Sum size times replicas over all streams, because new replicas may not have reported usage yet. */
+    uint64_t assigned = 0, bytes = stream_size_in_bytes(c, a, s->name);
     for (size_t i = 0; i < s->account->streams.count; i++) {
         const struct catalog_stream *other = s->account->streams.items[i].value;
         const unsigned replicas = usage_tier(other->config.num_replicas);
         const uint64_t size =
             other->config.storage == next->storage && (!s->account->limits.tiered || replicas == to)
-                ? bytes_of(c, a, other->name)
+                ? stream_size_in_bytes(c, a, other->name)
                 : 0;
         for (unsigned r = 0; r < replicas; r++)
             assigned = usage_sum(assigned, size);

@@ -1,10 +1,10 @@
-/* clustered_sizes.h: tells every member how many bytes the large streams hold, so that the meta leader places
- * them where they fit, and gives none more replicas than its account has room for.
+/* clustered_sizes.h: reports the sizes of large streams to all members. The meta leader uses them to place
+ * streams where they fit, and to check that added replicas fit the account's limits.
  *
- * A stream is *large* from a hundredth of the smallest storage limit in the cluster, or of its account. Its
- * leader reports it on $SYS.JSC.STREAM.SIZES when it has changed by 3%, and otherwise every 30 seconds. A
- * report has the js_stream_key and the bytes of each stream, as two u64. A size that is not repeated is
- * forgotten after a minute. The Go server neither sends nor reads these reports.
+ * A stream is *large* from 1% of the smallest storage limit of any server or of its account. Its leader
+ * reports it on $SYS.JSC.STREAM.SIZES when it has changed by 3%, and otherwise every 30 seconds. A report has
+ * the js_stream_key and the bytes of each stream, as two u64. A size that is not repeated is forgotten after
+ * a minute. The Go server neither sends nor reads these reports.
  *
  * No function fails.
  *
@@ -18,9 +18,9 @@
 
 /* Reports the sizes that are due, and forgets old ones. Call it every 1.5 seconds. */
 void js_sizes_round(struct js_clustered *);
-void js_sizes_report(struct js_clustered *, struct hosted_stream *);
-bool js_sizes_has_quota_for_replicas(struct js_clustered *, const struct catalog_stream *,
-                                     const struct stream_config *next);
+void js_sizes_report_stream_if_due(struct js_clustered *, struct hosted_stream *);
+bool js_sizes_fits_quota_after_scaling(struct js_clustered *, const struct catalog_stream *,
+                                       const struct stream_config *next);
 /* Takes a message on $SYS.JSC.<what>. Returns false if it is not a report of sizes. */
 bool js_sizes_receive(struct js_clustered *, slice what, slice body);
 /* Records the size of the stream with this js_stream_key. With 0 it forgets the size. */

@@ -21,7 +21,7 @@ struct clustered_stored {
     bool current;
     bool reviewed;            /* The first review_all has ended. */
     bool had_log;             /* the meta group had files at the start */
-    bool has_unknown_log;     /* see js_stored_has_unassigned_raft_log */
+    bool has_unknown_log;     /* The disk has a Raft log that belongs to no assignment. */
     struct files_list groups; /* the Raft groups that had directories at the start */
     /* The entries of `groups` that no assignment has named. They are kept until the table is current. */
     struct names unnamed;
@@ -303,7 +303,7 @@ static void advance_startup_review(void *ctx)
     bool reported = c->settled && !c->staging && !c->failed;
     if (!d->current && reported && js_clustered_has_all_commits(c)) {
         d->current = true;
-        js_holder_close_outdated_streams(c);
+        js_holder_close_rolled_back_streams(c);
         js_clustered_run_missing_consumers(c);
         review_all(c);
         bool was_replaced = js_stored_was_for_other_volume(c);

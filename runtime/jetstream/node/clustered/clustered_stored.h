@@ -39,9 +39,9 @@ void js_stored_sync_marks(const struct js_clustered *);
 void js_stored_review_later(struct js_clustered *);
 /* Returns whether the meta group had files at the start. */
 bool js_stored_had_log(const struct js_clustered *);
-/* Call it after this server has replayed its own meta log, and before the changes are reported. */
+/* Finds stored Raft logs with no assignment. Call it between the meta log replay and meta_engine_settle. */
 void js_stored_find_unassigned_raft_logs(struct js_clustered *);
-/* A power cut can lose recent assignments, so such a log may belong to any stream or consumer. */
+/* Returns whether the disk has an unassigned Raft log. A power cut may have lost its assignment. */
 bool js_stored_has_unassigned_raft_log(const struct js_clustered *);
 /* Returns whether this server is one of the group's peers, or must keep running it until others have the
  * data. */

@@ -68,7 +68,8 @@ void js_clustered_remove_server(struct js_clustered *c, struct js_task *t)
     struct js_failure why = {0};
     raft_id id = find_requested_member(c, &t->replace);
     bool loses_copies = id != 0 && !removal_keeps_replicas(c, id, t->replace.wait, &why);
-    /* A running server can still be evacuated. The streams of a dead one stay offline instead. */
+    /* If the server has a stream's only replica and still responds, refuse, because it can be evacuated
+     * first. A dead server is removed, and such streams go offline. */
     bool can_evacuate =
         !t->replace.wait && !t->replace.gives_up_copies && js_clustered_member_responds(c, id);
     if (loses_copies && (t->replace.keep_copies || can_evacuate)) {

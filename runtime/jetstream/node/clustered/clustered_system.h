@@ -28,8 +28,8 @@ void js_clustered_members_changed(struct js_clustered *);
 void js_clustered_exclusion_changed(void *clustered);
 /* Notes and logs the old name of a renamed server while it is a member, and otherwise forgets it. */
 void js_clustered_note_old_name(struct js_clustered *, slice name);
-/* [meta leader] Returns whether a member replies to heartbeats. One that has lost power or hangs still counts
- * as online for minutes. */
+/* [meta leader] Returns whether a member replies to Raft heartbeats. The `online` flag is too slow: it stays
+ * set for minutes after a server has lost power or hung. */
 bool js_clustered_member_responds(struct js_clustered *, raft_id);
 
 #endif

@@ -119,7 +119,7 @@ static bool is_due_again(struct js_account *a)
 
 /* Returns whether the account's first usage report would omit streams that are still opening. The other
  * servers would treat those bytes as unused quota. */
-static bool is_opening(const struct js_clustered *c, const struct js_account *a)
+static bool must_delay_first_report(const struct js_clustered *c, const struct js_account *a)
 {
     static const uint8_t nothing[USAGE_REPORT_MAX];
     if (memcmp(a->sent_usage, nothing, sizeof nothing) != 0)
@@ -134,9 +134,9 @@ static bool is_opening(const struct js_clustered *c, const struct js_account *a)
 
 static void publish_report(struct js_clustered *c, struct js_account *a, bool new_round)
 {
-    const struct catalog_account *m = catalog_account(c->node->meta, a->account->name);
+    const struct catalog_account *m = catalog_find_account(c->node->meta, a->account->name);
     uint8_t body[USAGE_REPORT_MAX] = {0};
-    if (m == NULL || (is_opening(c, a) && (a->usage_rounds += new_round) < REPEAT_ROUNDS))
+    if (m == NULL || (must_delay_first_report(c, a) && (a->usage_rounds += new_round) < REPEAT_ROUNDS))
         return;
     a->reports_tiers = a->reports_tiers || m->limits.tiered;
     size_t len = usage_report_write(body, &a->usage, m, a->reports_tiers);
@@ -148,14 +148,14 @@ static void publish_report(struct js_clustered *c, struct js_account *a, bool ne
     js_clustered_publish(c, codec_out_slice(&subject), SLICE_EMPTY, slice_make(body, len));
 }
 
-void js_clustered_usage_report(struct js_clustered *c, struct js_account *a, slice stream)
+void js_clustered_report_usage(struct js_clustered *c, struct js_account *a, slice stream)
 {
     struct hosted_stream *h = names_get(&a->streams, stream);
     if (a->state != JS_ACCOUNT_ON)
         return;
     publish_report(c, a, false);
     if (h != NULL)
-        js_sizes_report(c, h);
+        js_sizes_report_stream_if_due(c, h);
 }
 
 /* Returns whether the account's bytes on this server have changed since the previous call. */
@@ -174,11 +174,12 @@ static void resume(struct hosted_stream *h, const struct js_args *)
     hosted_stream_wake(h);
 }
 
-/* Every member counts as a writer, because it may lead a stream before the next round of usage reports. */
-static void begin_round(struct js_clustered *c, struct js_account *a, bool limited)
+/* Starts an interval between usage reports. The account's free quota is divided among all members of the meta
+ * group, because any of them may become a stream's leader. */
+static void begin_report_interval(struct js_clustered *c, struct js_account *a, bool limited)
 {
     const uint64_t changes = atomic_load(&c->node->options.delivery->catalog_changes);
-    const struct catalog_account *m = limited ? catalog_account(c->node->meta, a->account->name) : NULL;
+    const struct catalog_account *m = limited ? catalog_find_account(c->node->meta, a->account->name) : NULL;
     if (m == NULL && atomic_load(&a->usage.writers) == 0 && !atomic_load(&a->usage.has_paused))
         return;
     size_t led = 0;
@@ -236,7 +237,7 @@ void js_clustered_usage_tick(void *ctx)
             warn_of_excess(c, a);
         if ((limited && has_new_bytes(a)) || new_round)
             publish_report(c, a, new_round);
-        begin_round(c, a, limited);
+        begin_report_interval(c, a, limited);
     }
     if (new_round) {
         js_sizes_round(c);

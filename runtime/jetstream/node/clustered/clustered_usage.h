@@ -1,6 +1,6 @@
 /* clustered_usage.h: exchanges the accounts' usage of storage and of the API between servers.
  *
- * Each server reports its own share on $JSC.ARU.<account>.<peer ID> (docs/spec/jetstream-cluster.md, section
+ * Each server reports its own usage on $JSC.ARU.<account>.<peer ID> (docs/spec/jetstream-cluster.md, section
  * 7.5), and keeps the latest report of every other member of the meta group, 100,000 at most. The sums go
  * into each account's account_usage.h, where publishes are checked against them.
  *
@@ -8,8 +8,8 @@
  *     with a limit on bytes      250 ms                         1.5 s (30 s while it stores nothing here)
  *     without                    1.5 s                          30 s
  *
- * A stream that has changed by 1/64 of its account's limit is reported at once. Each step of 250 ms also
- * begins a new round of shares (account_usage.h).
+ * A stream that has changed by 1/64 of its account's limit is reported at once. Every 250 ms the free quota
+ * is also divided again among the servers (account_usage.h).
  *
  * After a start, the first report waits up to 30 seconds for the account's streams to open.
  *
@@ -30,7 +30,7 @@ struct clustered_usage {
  * seconds, and arms its own timer again. The argument is a struct js_clustered. */
 void js_clustered_usage_tick(void *clustered);
 /* Publishes the account's usage and the stream's size now. The stream may be gone. */
-void js_clustered_usage_report(struct js_clustered *, struct js_account *, slice stream);
+void js_clustered_report_usage(struct js_clustered *, struct js_account *, slice stream);
 /* Stores another server's report. Ignores an invalid one. */
 void js_clustered_usage_receive(struct js_clustered *, slice subject, slice body);
 /* Adds the usage of the account's tier, or of USAGE_ALL, on the other servers to the totals. */

@@ -92,7 +92,8 @@ static enum copy_backup backup_of(const struct js_clustered *c, const struct str
     if (!s->recovered && !s->predates_start)
         return is_receiver && is_creation ? COPY_BACKUP_EXPECTED : COPY_NO_BACKUP;
     bool is_same_volume = js_stored_had_log(c) && !js_cluster_had_other_volume(c->node->cluster);
-    /* A snapshot of the meta group can bring a restore that began after this process started. */
+    /* The backup was meant for this volume if the restore began after this process started (a meta snapshot
+     * can bring such an assignment), or if the stream has file storage and the volume is still the same. */
     bool is_due = js_time_ns(s->created) >= w->run.now || (is_same_volume && s->config.storage == STORE_FILE);
     return is_receiver && is_due ? COPY_BACKUP_WAS_DUE : COPY_BACKUP_POSSIBLE;
 }
@@ -156,8 +157,8 @@ struct copy_evidence js_copy_of_change(const struct js_clustered *c, const struc
 {
     const struct stream_assignment *last = m->old_stream != NULL ? m->old_stream : m->stream;
     struct copy_evidence e = js_copy_of_assignment(c, m->account, m->stream);
-    /* A stream that is closing passes its name and its pending goals (goal.h) to the new stream of that name,
-     * unless that must stay offline. */
+    /* This server may still be closing an older stream of this name. The new stream then takes over its
+     * pending goals (goal.h), and so counts as open, unless it must stay offline. */
     if (js_node_hosted(c->node, m->account, m->stream->config.name) != NULL &&
         (e.is_replicated || e.has_directory != COPY_NO || !copy_lacks_backup(&e)))
         e.state = COPY_OPEN;
@@ -210,7 +211,7 @@ static enum copy_assignment classify_assignment(const struct js_clustered *c,
  * contain the stored stream itself, as a proposal. */
 static bool overlaps_other_stream(const struct js_clustered *c, const struct found_stream *s)
 {
-    struct catalog_account *a = catalog_account(c->node->meta, s->copy->name.account);
+    struct catalog_account *a = catalog_find_account(c->node->meta, s->copy->name.account);
     return a != NULL && catalog_stream(a, s->copy->name.stream) == NULL &&
            subject_owners_find_overlap(&a->subject_owners, &s->config.subjects, NULL);
 }
@@ -274,11 +275,11 @@ static enum copy_fact stored_consumers_differ(const struct js_clustered *c, cons
     return !found && unreadable ? COPY_UNKNOWN : fact_of(found);
 }
 
-/* Returns whether the stored stream or its consumers differ from their assignments. Two more cases count as
- * different. One is a just updated assignment, because only the review of all streams starts a waiting stream
- * with its consumers. The other is an unassigned Raft log on the disk: if that is the stream's own, the
- * stream would lose the messages that it stores before it rejoins the group. */
-static enum copy_fact differs_from_table(const struct js_clustered *c, const struct found_stream *s)
+/* Returns whether the stored stream or its consumers differ from their assignments. Two more cases give
+ * COPY_YES. If the assignment was just updated, clustered_stored.c must start the stream together with its
+ * consumers. If the disk has an unassigned Raft log, that may be this stream's, and the stream would lose any
+ * message that it stored before it rejoined its group. */
+static enum copy_fact check_if_assignments_differ(const struct js_clustered *c, const struct found_stream *s)
 {
     const struct stream_assignment *a = s->known->now;
     if (is_assignment_of_stored(s->copy->old, s) || js_stored_has_unassigned_raft_log(c) ||
@@ -304,7 +305,7 @@ static void add_stored(const struct js_clustered *c, const struct found_stream *
     e->was_handed_over = was_handed_over(c, s);
     e->has_left_group = is_assigned && js_holder_has_left_group(c, s->known->now);
     if (e->assignment == COPY_HERE && !e->table.is_current)
-        e->differs = differs_from_table(c, s);
+        e->differs = check_if_assignments_differ(c, s);
 }
 
 struct copy_evidence js_copy_of_directory(const struct js_clustered *c, struct stored_copy *copy)

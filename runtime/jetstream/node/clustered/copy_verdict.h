@@ -1,20 +1,20 @@
 /* copy_verdict.h: decides what becomes of a member's copy of a stream or consumer.
  *
- * copy_judge decides wherever the member compares its directories with the cluster's assignments. It is a
- * pure function: copy_evidence.h gathers its input, and the callers act on its result. The first row that
- * applies to a stream decides.
+ * copy_judge decides wherever the member compares its directories with the cluster's table of assignments. It
+ * is a pure function: copy_evidence.h gathers its input, and the callers act on its result. The first row
+ * that applies to a stream decides.
  *
  *   the copy is   and                                                     verdict
  *   not open      its account is closing, or a restore has its name       wait
  *   unreadable    it is assigned here or listed, and has a directory      wait
  *   listed        its meta.inf is damaged or missing                      set aside
- *   not open      its marks are unknown                                   wait
+ *   not open      its marker files cannot be read                         wait
  *   stored        the table is not current, and this server had no log    wait
  *   listed        it was a replica, or the cluster has deleted it         set aside
  *   listed        the table lacks its name, and its subjects are free     wait; it is offered to the cluster
  *   listed        the table has another copy, which lacks its consumers   wait; those are offered
  *   listed        the table has anything but this copy alone              set aside
- *   any           not assigned; the only copy, after another volume       set aside
+ *   any           not assigned; unreplicated, and the volume has changed  set aside
  *   any           not assigned; a tombstone is known in this history      delete
  *   any           not assigned                                            set aside
  *   stored        a rollback has returned it to a group that it has left  set aside
@@ -29,12 +29,12 @@
  *   any           its restore was interrupted, and no replica has it      offline
  *   any           the only or the newest copy is on another volume        offline
  *
- * A consumer is deleted when a change of the table takes it from an open stream. One that is only found on
- * the disk is set aside, and a Raft log that no assignment names is deleted, both once the table is current.
+ * A consumer of an open stream is deleted when its assignment is removed. Once the table is current, an
+ * unassigned consumer on the disk is set aside, and an unassigned Raft log is deleted.
  *
- * A stored stream is *listed* while it waits for adoption. The table is *current* once it has had all that a
- * leader has committed. Before that it may be older than the directories, so a stored stream waits instead of
- * being set aside. Unknown evidence never yields a delete.
+ * A stored stream is *listed* while it waits for adoption. The table of assignments is *current* once it has
+ * caught up with a meta leader. Before that it may be older than the directories, so a stored stream waits
+ * instead of being set aside. Unknown evidence never yields a delete.
  *
  * Four removals do not come here, because one event decides each of them:
  *
@@ -97,7 +97,7 @@ enum copy_backup {
     COPY_NO_BACKUP,
     COPY_BACKUP_EXPECTED,
     COPY_BACKUP_POSSIBLE, /* The assignment is older than this process, so only the marks show a restore. */
-    /* This volume was to receive the backup, so a finished restore would have left a mark file on it. */
+    /* This volume is known to be the restore's target, so without a mark file the restore is unfinished. */
     COPY_BACKUP_WAS_DUE,
 };
 
@@ -132,7 +132,7 @@ struct copy_evidence {
     bool has_tombstone;
     bool was_handed_over; /* The previous assignment made this copy a member of a Raft group. */
     bool has_left_group;  /* The assigned group's log was deleted here, and the copy went on without it. */
-    /* Whether the copy or its consumers may have limits, policies or groups unlike their assignments. */
+    /* Whether this copy's limits, policies or Raft groups may differ from those in the assignments. */
     enum copy_fact differs;
 
     /* These fields describe the assignment. */
@@ -185,7 +185,7 @@ enum copy_reason {
     COPY_MISSING,
     COPY_OUTDATED,
     COPY_UNSEEN, /* The disk cannot tell whether the only copy is here. */
-    /* The stream's restore was interrupted, or this volume is a snapshot from before its end. */
+    /* The stream's restore was interrupted, or this volume is a snapshot from before the restore ended. */
     COPY_UNRESTORED,
 };
 
@@ -201,8 +201,8 @@ struct copy_verdict copy_judge(const struct copy_evidence *);
 bool copy_lacks_backup(const struct copy_evidence *);
 
 enum { COPY_TEXT_MAX = 640 };
-/* Writes the reason as the log, the health check and the API show it, and returns `text`. The name of this
- * server is part of the advice for a stream that is offline. */
+/* Writes the verdict's reason for the log, the health check and the API, and returns `text`. `server` is this
+ * server's name, which appears in the advice for an offline stream. */
 const char *copy_explain(struct copy_verdict, slice server, char text[COPY_TEXT_MAX]);
 
 #endif

@@ -8,14 +8,14 @@ static raft_id stream_leader(const struct consumer_replica *r)
     return g != NULL ? js_group_state(g).leader : 0;
 }
 
-bool beside_leader_is_busy_and_colocated(const struct consumer_replica *r)
+bool beside_leader_has_active_consumer(const struct consumer_replica *r)
 {
     return consumer_store_state(r->instance.state)->delivered_at > js_shard_wall(r->shard) - BUSY_FOR &&
            stream_leader(r) != 0 && consumer_replica_leader(r) == stream_leader(r);
 }
 
-/* `to` must be able to serve, and every member must be an available midge server. */
-static bool can_hand_over(const struct group_member *m, raft_id to)
+/* Returns whether leadership may move to `to`. Every member must be an available midge server. */
+static bool may_transfer_leadership_to(const struct group_member *m, raft_id to)
 {
     const struct raft_status s = js_group_state(m->group);
     for (uint32_t i = 0; i < s.peers.count; i++) {
@@ -29,7 +29,7 @@ static bool can_hand_over(const struct group_member *m, raft_id to)
 
 void beside_leader_move_consumer_if_due(struct consumer_replica *r)
 {
-    /* Commits may be announced late only if this server leads both the consumer and its stream. */
+    /* Let Raft delay commit notices to followers only while this server leads the consumer and its stream. */
     group_member_allow_late_commit_notice(&r->member, !consumer_replica_is_follower(r) &&
                                                           hosted_stream_leads(r->member.stream));
     const uint64_t delivered = consumer_store_state(r->instance.state)->delivered.consumer;
@@ -41,14 +41,13 @@ void beside_leader_move_consumer_if_due(struct consumer_replica *r)
     struct group_member *m = &r->member;
     const raft_id to = stream_leader(r);
     if (to == 0 || to == js_cluster_self(m->node->cluster) || handover_is_active(&m->handover) ||
-        !can_hand_over(m, to) ||
+        !may_transfer_leadership_to(m, to) ||
         consumer_has_pinned_client(hosted_consumer_find(m->stream, slice_str(r->name))->engine))
         return;
     unsigned settled = 0;
     for (const struct consumer_replica *other = m->stream->consumers.replicas;
          other != NULL && settled < BESIDE_MAX; other = other->next)
-        settled += beside_leader_is_busy_and_colocated(other);
+        settled += beside_leader_has_active_consumer(other);
     if (settled < BESIDE_MAX)
-        (void)handover_begin(&m->handover,
-                             to); /* If this member has just lost its leadership, nothing has to move. */
+        (void)handover_begin(&m->handover, to); /* A failure means that this member no longer leads. */
 }

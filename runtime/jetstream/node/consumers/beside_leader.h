@@ -1,10 +1,10 @@
 /* beside_leader.h: moves the leadership of a busy consumer to the server that leads its stream. The consumer
  * then reads each message as soon as it is committed, which saves a hop for each job.
  *
- * The consumer's leader checks after every BESIDE_DELIVERIES deliveries, so the rule needs no timer, and it
- * covers a creation, a failover and a move of the stream. At most BESIDE_MAX busy consumers of a stream
- * gather on one server. A leader stays if an operator's step-down has elected it, if it has a pinned client,
- * or if a member is away or is a Go server.
+ * The consumer's leader checks after every BESIDE_DELIVERIES deliveries, which needs no timer and covers
+ * creation, failover and stream moves. At most BESIDE_MAX busy consumers of a stream are moved to one server.
+ * Leadership stays if it came from an operator's step-down, if a client is pinned, or if a member is offline
+ * or a Go server.
  *
  * Owner thread: the stream's loop.
  *
@@ -17,9 +17,9 @@
 enum { BESIDE_DELIVERIES = 256, BESIDE_MAX = 4 };
 
 /* Call it after each turn of the replica. Begins a handover to the stream's leader if one is due. If this
- * server leads both, the consumer may announce its commits late. */
+ * server leads both, it also allows the consumer to delay its commit notices to followers. */
 void beside_leader_move_consumer_if_due(struct consumer_replica *);
 /* Returns whether the consumer has delivered lately, and is led by the server that leads its stream. */
-bool beside_leader_is_busy_and_colocated(const struct consumer_replica *);
+bool beside_leader_has_active_consumer(const struct consumer_replica *);
 
 #endif

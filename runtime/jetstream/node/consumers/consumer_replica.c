@@ -69,7 +69,7 @@ static bool begin_to_lead(struct consumer_replica *r, struct consumer_store *sta
         return false;
     }
     r->member.since = js_shard_wall(r->shard);
-    consumer_inherit_problems(c->engine, r->young_until, js_shard_now(r->shard));
+    consumer_inherit_old_leader_problems(c->engine, r->young_until, js_shard_now(r->shard));
     log_about(r->member.node->options.log, LOG_INF, hosted_names(r->member.stream, slice_str(r->name)),
               "JetStream cluster new consumer leader for '%.*s > %s > %s'",
               LOG_SLICE(r->member.stream->account->name), r->member.stream->name, r->name);

@@ -48,9 +48,8 @@ struct consumer_replica {
     enum consumer_end end;
     /* The meta log index of the consumer's creation, or of the last update that a client waits for. */
     uint64_t meta_index;
-    uint64_t stored_index; /* The last index of the replica's Raft log when it was opened. */
-    uint64_t
-        checked_at_delivery; /* The consumer sequence at beside_leader_move_consumer_if_due's last check. */
+    uint64_t stored_index;        /* The last index of the replica's Raft log when it was opened. */
+    uint64_t checked_at_delivery; /* The consumer sequence when beside_leader.c last considered a handover. */
     /* The clients that wait for the consumer's creation or update. Each continues with its `post` task. */
     struct js_waiters clients;
     struct config_wait wait;

@@ -10,12 +10,13 @@
 /* How long a pull request waits for interest in its reply subject, in ns. */
 #define GRACE (2 * NS_PER_SECOND)
 
-/* If an imported pull is evicted early from this cache, at most one message waits for its ack_wait. */
+/* The limits of the cache of pulls that came through a service import. If it evicts a waiting pull whose
+ * client then leaves, the consumer does not notice. At most one message then waits for its ack_wait. */
 enum { IMPORTED_PULLS = 256, IMPORTED_TEXT_MAX = 1024 };
 
 struct imported_pull {
     slice subject, account, reply; /* in `text` */
-    bool was_seen; /* The client's subscription was here, so its absence means that it has left. */
+    bool was_seen; /* The client's inbox had interest once, so no interest means that the client has left. */
     uint8_t text[];
 };
 
@@ -24,7 +25,7 @@ static struct imported_pull **slot_of(const struct early_pulls *e, slice subject
     return &e->imported[hash_bytes(subject, 0) % IMPORTED_PULLS];
 }
 
-bool js_imported_pull_client_has_left(const struct hosted_consumer *c, slice subject)
+bool js_imported_pull_is_abandoned(const struct hosted_consumer *c, slice subject)
 {
     struct imported_pull *p = c->early.imported == NULL ? NULL : *slot_of(&c->early, subject);
     if (p == NULL || !slice_eq(p->subject, subject))
@@ -36,8 +37,8 @@ bool js_imported_pull_client_has_left(const struct hosted_consumer *c, slice sub
     return p->was_seen && !is_there;
 }
 
-/* A request from a leaf connection is ignored, because its account name has another meaning here. */
-void js_record_imported_pull_client(struct hosted_consumer *c, const struct internal_msg *l)
+/* A pull from a leaf connection is not recorded, because it names an account of another cluster. */
+void js_save_inbox_of_imported_pull(struct hosted_consumer *c, const struct internal_msg *l)
 {
     struct client_info info;
     uint8_t room[CLIENT_INFO_ROOM];
@@ -56,7 +57,7 @@ void js_record_imported_pull_client(struct hosted_consumer *c, const struct inte
     p->reply = bytes_keep(&text, info.reply);
     free(*slot);
     *slot = p;
-    (void)js_imported_pull_client_has_left(c, l->reply); /* This only updates was_seen. */
+    (void)js_imported_pull_is_abandoned(c, l->reply); /* Sets `was_seen` if the inbox has interest. */
 }
 
 bool js_reply_has_interest(const struct hosted_consumer *c, slice subject)
@@ -65,7 +66,7 @@ bool js_reply_has_interest(const struct hosted_consumer *c, slice subject)
     struct account *a = c->stream->account;
     struct delivery *d = c->stream->shard->delivery;
     if (import_is_abandoned(d, a, subject) || api_guard_reaches_api(d, a, subject) ||
-        js_imported_pull_client_has_left(c, subject))
+        js_imported_pull_is_abandoned(c, subject))
         return false;
     return sublist_has_interest(a->sublist, subject, d->scratch) ||
            reply_map_find(d, &from, a, subject).len > 0;
@@ -125,7 +126,7 @@ void early_pulls_release(void *hosted_consumer)
 bool early_pulls_hold(struct hosted_consumer *c, const struct internal_msg *l)
 {
     struct early_pulls *e = &c->early;
-    js_record_imported_pull_client(c, l);
+    js_save_inbox_of_imported_pull(c, l);
     if (l->reply.len == 0 || !may_have_overtaken(c->stream, l->from) || js_reply_has_interest(c, l->reply))
         return false;
     struct held_request *p = held_add(&e->queue, &e->budget, HELD_EARLY_PULLS, sizeof *p, l);

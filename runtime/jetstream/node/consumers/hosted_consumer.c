@@ -97,7 +97,7 @@ static enum consumer_verdict check_receiver_deny_lists(void *ctx, const struct c
     static const struct origin from = {.from = FROM_INTERNAL};
     struct hosted_consumer *c = ctx;
     struct delivery *d = c->stream->shard->delivery;
-    if (m->to.len == 0) { /* An empty `to` reports a message that a pull's deny entries withhold. */
+    if (m->to.len == 0) { /* Count a message that a pull's deny list withholds, and send nothing. */
         atomic_fetch_add_explicit(&c->stream->account->cells[d->slot].withheld, 1, memory_order_relaxed);
         return CONSUMER_FORBIDDEN;
     }
@@ -107,7 +107,8 @@ static enum consumer_verdict check_receiver_deny_lists(void *ctx, const struct c
     receivers_survey(d, &from, c->stream->account, m->to, &s);
     if (survey_is_pending(&s))
         return schedule_delivery_retry(c);
-    /* A denied client may have left its pull behind, so a message without receivers is not sent either. */
+    /* If the survey has found no receiver, send nothing. Otherwise the message could reach a client whose
+     * deny list was not checked, such as one that has left since its pull. */
     return s.takes ? CONSUMER_TAKEN : s.denies ? CONSUMER_FORBIDDEN : CONSUMER_NO_INTEREST;
 }
 
@@ -123,7 +124,7 @@ static enum consumer_verdict deliver(void *ctx, const struct consumer_message *m
                                     .may_retry = true};
     assert(!s->loop->env->one_thread || consumer_config(c->engine)->deliver_subject.len == 0 ||
            consumer_has_effect(consumer_config(c->engine), EFFECT_DELIVER, m->to));
-    if (js_imported_pull_client_has_left(c, m->to))
+    if (js_imported_pull_is_abandoned(c, m->to))
         return CONSUMER_NO_INTEREST;
     s->delivery->denied_shown = false;
     switch (js_shard_send(s, c->stream->account, &out)) {
@@ -384,7 +385,8 @@ static bool postpone(void *ctx, const struct consumer_request *r)
         .subject = consumer_name(c->engine), .reply = r->reply, .hdr = r->hdr, .data = r->data};
     uint8_t room[1024];
     struct codec_out hdr = codec_out_on(room, sizeof room);
-    /* While the request waits in a queue, only its headers can identify a local client. */
+    /* A deferred pull keeps only its message, not r->cid and r->server. So a header carries the local
+     * client's identity, which the list of unfinished messages shows. */
     if (r->cid != 0 && c->stream->replica != NULL) {
         char worker[UNFINISHED_WORKER_MAX];
         codec_headers_set(&hdr, r->hdr, SLICE_LIT(UNFINISHED_WORKER_HEADER),
@@ -398,7 +400,7 @@ static void on_stream_replica_current(struct hosted_stream *h, const struct stre
 {
     const struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
     if (c != NULL)
-        consumer_on_replica_current(c->engine, (int64_t)get_u64(m->data.ptr));
+        consumer_on_replica_up_to_date(c->engine, (int64_t)get_u64(m->data.ptr));
 }
 
 static bool check_replica(void *ctx, int64_t ticket)
@@ -424,7 +426,7 @@ static void on_inactive(void *ctx)
 }
 
 /* Returns the limit that applies if max_ack_pending is -1. The configuration keeps the client's -1. */
-static int64_t limit_for_unset_max_ack_pending(void *ctx, const struct consumer_config *config)
+static int64_t default_max_ack_pending(void *ctx, const struct consumer_config *config)
 {
     const struct hosted_stream *h = ((const struct hosted_consumer *)ctx)->stream;
     const struct stream_config *stream = stream_config(h->engine);
@@ -451,7 +453,7 @@ static const struct consumer_sink sink = {.deliver = deliver,
                                           .postpone = postpone,
                                           .check_replica = check_replica,
                                           .log = log_line,
-                                          .ack_limit = limit_for_unset_max_ack_pending,
+                                          .ack_limit = default_max_ack_pending,
                                           .dead_letter = dead_letter};
 
 /* ---- incoming messages ---- */
@@ -481,8 +483,7 @@ bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, 
         codec_json_put_string(&w, "midge_cluster", site); /* sourcing_mirror_service reads this field. */
     if (feeds_copy && as_created && js_metadata_get(&config->metadata, "_nats.src.stream").len > 0) {
         stream_write_server_runs(c->stream->engine, &w);
-        stream_record_and_write_rollback_markers(c->stream->engine,
-                                                 js_metadata_get(&config->metadata, MARK_KEY), &w);
+        stream_exchange_rollback_markers(c->stream->engine, js_metadata_get(&config->metadata, MARK_KEY), &w);
     }
     codec_json_object_end(&w);
     return codec_out_ok(info);
@@ -562,7 +563,7 @@ static bool reset(struct hosted_consumer *c, const struct consumer_request *r, i
     if (r->reply.len == 0)
         return true;
     bool valid = js_reset_read(r->data, &seq, &why) &&
-                 (stream_block_until_removals_durable(c->stream->engine, now) ||
+                 (stream_sync_removals_blocking(c->stream->engine, now) ||
                   js_fail_text(&why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(STORE_WRITE_FAILED)));
     stream_report_removals(c->stream->engine, now);
     if (valid && stream_tier_can_download(c->stream->engine) && consumer_reset_waits(c->engine, seq))
@@ -601,7 +602,7 @@ bool hosted_consumer_serve(struct hosted_consumer *c, const struct internal_msg 
     if (l->tag == TAG_PULL && early_pulls_hold(c, l))
         return true;
     if ((l->tag == TAG_ACK || l->tag == TAG_ACK_V2) && targets_ack_is_pull(l->data))
-        js_record_imported_pull_client(c, l);
+        js_save_inbox_of_imported_pull(c, l);
     int64_t now = now_of(c);
     if (l->tag == TAG_RESET)
         return reset(c, &r, now);
@@ -691,7 +692,7 @@ static void on_interest(void *ctx, bool there)
 
 /* Starts to watch the interest in a push consumer's deliver subject. Returns false if a subject is invalid.
  * The caller calls `report_push_interest` once the engine has this configuration. */
-static bool watch(struct hosted_consumer *c, const struct consumer_config *config)
+static bool watch_push_interest(struct hosted_consumer *c, const struct consumer_config *config)
 {
     bool there = false;
     if (config->deliver_subject.len == 0)
@@ -752,7 +753,7 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
                    : js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", store_rc_text(rc));
     }
     set_state(c, is_new && await_stream(c) ? HOSTED_CONSUMER_AWAITING_STREAM : HOSTED_CONSUMER_RUNNING);
-    bool ok = join(c, config, why) && ((subscribe_all(c, name, config) && watch(c, config)) ||
+    bool ok = join(c, config, why) && ((subscribe_all(c, name, config) && watch_push_interest(c, config)) ||
                                        js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES));
     report_push_interest(c);
     if (!config->direct && !config->sourcing) /* A mirror or source tolerates the pause. */
@@ -869,7 +870,7 @@ static void undo_update(struct hosted_consumer *c)
     struct js_failure why = {0};
     unwatch(c);
     bool saved = c->replica != NULL || hosted_consumer_save_config(c, old, &why);
-    if (!watch(c, old) || !saved)
+    if (!watch_push_interest(c, old) || !saved)
         log_err(c->stream->shard->node->options.log,
                 "JetStream could not undo a failed update of consumer '%s > %.*s': repeat the update",
                 c->stream->name, LOG_SLICE(consumer_name(c->engine)));
@@ -888,7 +889,7 @@ bool hosted_consumer_update(struct hosted_consumer *c, const struct consumer_con
     stream_report_removals(c->stream->engine, now);
     /* Every step that can fail precedes the change. A spare subscription does no harm. */
     bool ok = (consumer_config_copy(&next, config) && subscribe_all(c, consumer_name(c->engine), config) &&
-               watch(c, config)) ||
+               watch_push_interest(c, config)) ||
               js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     ok = ok && (!alone || (hosted_consumer_save_config(c, config, why) &&
                            consumer_instance_update(&c->instance, c->stream, config, why)));

@@ -1,16 +1,16 @@
 /* hosted_consumer.h: a consumer that delivers messages from this server. It connects the consumer engine
  * (consumer/consumer.h) to its subscriptions and timers.
  *
- * An R1 consumer owns its instance (consumer_instance.c). A replicated consumer has a hosted consumer only on
- * its leader, and its consumer replica owns the instance. The stream owns all of its hosted consumers.
+ * An R1 consumer owns its store (consumer_instance.c). A replicated consumer has a hosted consumer only on
+ * its leader, and its consumer replica owns the store. The stream owns all of its hosted consumers.
  *
  *     STARTING --> [AWAITING_STREAM -->] RUNNING --> [RETIRED -->] CLOSED
  *
  * It can close in any state. Functions that create one need an open stream and copy the name and the
- * configuration. They return NULL with the failure, after deleting the store that the consumer owned.
+ * configuration. On failure they delete the consumer's store, set the js_failure and return NULL.
  *
  *   hosted_consumer.c    a consumer that delivers    consumer_replica.c    its replica (consumer_replica.h)
- *   consumer_instance.c  its store                   stored_consumers.c    those of a start or a backup
+ *   consumer_instance.c  its store                   stored_consumers.c    those on disk or in a backup
  *   early_pulls.c        pulls ahead of interest     kept_states.c         states of a reopened replica
  *   inventory.c          the list of durable consumers (inventory.h)
  *   confirm.c            replies after an fsync      hosted_dead_letter.c  dead letters and redrives
@@ -68,17 +68,17 @@ void consumer_instance_leave(struct consumer_instance *, struct hosted_stream *,
 /* Closes the store, if it is open, and with `deleted` removes its files. Returns the store's result. */
 enum store_rc consumer_instance_close(struct consumer_instance *, bool deleted, int64_t wall);
 
-/* ==== early_pulls.c: holds pull requests that have overtaken the interest in their reply subject.
+/* ==== early_pulls.c: holds pull requests that arrive before the subscription to their reply subject.
  *
  * Gateways and leaf nodes can carry a request and its subscription on different connections. A consumer drops
  * a request whose reply subject has no interest, so such a request waits here until the interest arrives, for
  * two seconds at most. The Go server grants the same time. Requests from clients of this cluster never wait.
  *
- * Requests beyond the bound of HELD_EARLY_PULLS go on at once. The queue also keeps the pulls of a suspended
- * consumer.
+ * Requests over the HELD_EARLY_PULLS limit are passed on at once. The queue also keeps the pulls of a
+ * suspended consumer.
  *
- * The reply subject of a pull that another server has imported always has interest, by a wildcard. So the
- * file also remembers the client's own reply subject, which the request names in its client info. */
+ * A pull that crossed a service import on another server has an `_R_` reply subject, which always has
+ * interest. To notice when that client leaves, this file remembers the reply subject in the client info. */
 
 /* Part of a hosted consumer; zeroed at first. */
 struct early_pulls {
@@ -86,15 +86,15 @@ struct early_pulls {
     struct held_budget budget;
     struct net_timer timer;          /* ends the wait of the first request */
     struct sublist_watch *watch;     /* Watches for new subscriptions while requests wait. */
-    struct imported_pull **imported; /* a cache of imported pulls by reply subject, or NULL */
+    struct imported_pull **imported; /* Pulls that crossed a service import, by reply subject; or NULL. */
 };
 
 /* Returns whether a message on the subject would reach a subscriber, also by a gateway's reply mapping. */
 bool js_reply_has_interest(const struct hosted_consumer *, slice subject);
-/* Remembers the client's reply subject, if the request is a pull or +NXT that another server has imported. */
-void js_record_imported_pull_client(struct hosted_consumer *, const struct internal_msg *);
-/* `subject` is the reply subject of the imported pull. */
-bool js_imported_pull_client_has_left(const struct hosted_consumer *, slice subject);
+/* Remembers the client's own reply subject if a pull or +NXT crossed a service import on another server. */
+void js_save_inbox_of_imported_pull(struct hosted_consumer *, const struct internal_msg *);
+/* Returns whether the client behind the `_R_` reply subject of an imported pull has unsubscribed. */
+bool js_imported_pull_is_abandoned(const struct hosted_consumer *, slice subject);
 /* Returns true if it has copied the request, and gives it to the consumer later. */
 bool early_pulls_hold(struct hosted_consumer *, const struct internal_msg *);
 /* Gives the consumer the requests that have interest now, or are overdue. */
@@ -123,8 +123,8 @@ struct hosted_consumer {
     struct sub *subs[10]; /* indexed by the tag of their messages */
     struct net_task run;
     bool run_queued;
-    /* Scans for problems may skip the consumer (view_streams.c). `target_initial` is then the first byte of
-     * the deliver subject, or 0 for a pull consumer or an inbox. */
+    /* If `is_calm` is set, problem scans may skip the consumer (view_streams.c). `target_initial` is the
+     * first byte of its deliver subject, to rule out API subjects, or 0 for a pull consumer or an inbox. */
     bool is_calm;
     uint8_t target_initial;
     enum hosted_consumer_state state;
@@ -189,7 +189,7 @@ bool hosted_consumer_describe(const struct hosted_consumer *, bool as_created, s
 void hosted_consumers_advise_deleted(const struct hosted_stream *);
 /* Serves a request that a handover has held. Returns false if it has to be offered again. */
 bool hosted_consumer_serve(struct hosted_consumer *, const struct internal_msg *);
-/* Returns the request as the engine takes it. It points into the message. */
+/* Converts the message to a request for the consumer engine. The result points into the message. */
 struct consumer_request hosted_consumer_request_from_msg(const struct hosted_consumer *,
                                                          const struct internal_msg *);
 /* Tells the consumer's readers that this server stops. */
@@ -216,7 +216,7 @@ bool hosted_consumers_open(struct hosted_stream *, struct found_consumer *, stru
 /* Calls `fn` for each consumer that an open stream of a single server has on the disk and could not open. The
  * name "*" means that they cannot be listed. It waits for the disk only after such a failure. */
 void hosted_consumers_find_failed(const struct hosted_stream *, void (*fn)(void *ctx, slice name), void *ctx);
-bool hosted_consumer_has_failed(const struct hosted_stream *, slice name);
+bool hosted_consumer_failed_to_open(const struct hosted_stream *, slice name);
 /* [any] Sets the `state` from which the consumer's other replicas start. Returns false on allocation failure.
  */
 bool found_consumer_note_state(struct found_consumer *, const struct consumer_store *);
@@ -261,11 +261,11 @@ void hosted_states_free(struct names *kept_states);
 
 /* Queues a reply with that payload to the subject `to`, and wakes the stream. Copies its arguments. */
 void js_confirm(struct hosted_stream *, slice consumer, slice to, slice payload);
-/* Confirms the committed ack of a replicated consumer once this replica of the stream has applied the removal
- * that the ack causes, if it causes one. The reply is dropped if that takes half a minute. */
+/* Replies to a replicated consumer's committed ack once this replica of the stream has applied any removal
+ * that the ack causes. The reply is dropped if that takes 30 seconds. */
 void js_confirm_ack_after_removal(struct hosted_stream *, slice to, uint64_t seq);
-/* Calls `fn` once, in a turn of the stream, when the consumer's changes so far are durable or that has
- * failed. The result is STORE_CLOSED if the consumer or its stream closes first. */
+/* Calls `fn` once, in a turn of the stream, when the consumer's changes so far are durable or could not be
+ * saved. `fn` gets STORE_CLOSED if the consumer or its stream closes first. */
 void js_when_saved(struct hosted_stream *, slice consumer, void (*fn)(void *ctx, enum store_rc), void *ctx);
 /* Makes the new replies wait for the writes so far, and sends those that are due. Call it after stream_turn,
  * which removes the messages. */

@@ -14,7 +14,7 @@ static struct asset_name name_of(const struct hosted_stream *h, slice consumer)
     return (struct asset_name){h->account->name, slice_str(h->name), consumer};
 }
 
-void hosted_inventory_add_consumer(const struct hosted_stream *h, slice consumer)
+void hosted_add_known_consumer(const struct hosted_stream *h, slice consumer)
 {
     const struct hosted_consumer *c =
         should_track_durable_consumers(h) ? hosted_consumer_find(h, consumer) : NULL;
@@ -25,7 +25,7 @@ void hosted_inventory_add_consumer(const struct hosted_stream *h, slice consumer
         known_consumers_add(&h->shard->node->root, &name, stream_created(h->engine));
 }
 
-void hosted_inventory_remove_consumer(const struct hosted_stream *h, slice consumer)
+void hosted_remove_known_consumer(const struct hosted_stream *h, slice consumer)
 {
     const struct asset_name name = name_of(h, consumer);
     if (should_track_durable_consumers(h))
@@ -33,9 +33,10 @@ void hosted_inventory_remove_consumer(const struct hosted_stream *h, slice consu
                                      stream_created(h->engine));
 }
 
-/* The removal is synced only for a restore, because a restored stream may have the creation time of the one
- * that it replaces. An entry that stays is reported as a missing consumer, which can be deleted then. */
-void hosted_inventory_clear_consumers(const struct hosted_stream *h, bool is_restored)
+/* Removes the records of the stream's consumers (known_consumers.h). A leftover record is reported as a
+ * missing consumer, which a user can delete. Records name their stream by its creation time, so only a
+ * restored stream, which may have the old one's time, needs the removal to be fsynced. */
+void hosted_clear_known_consumers(const struct hosted_stream *h, bool is_restored)
 {
     const struct asset_name name = name_of(h, SLICE_EMPTY);
     if (should_track_durable_consumers(h))

@@ -8,11 +8,11 @@
 
 #include "jetstream/node/hosted/hosted_stream.h"
 
-/* Adds the running consumer of that name, if it is durable and its files are synced. */
-void hosted_inventory_add_consumer(const struct hosted_stream *, slice consumer);
+/* Adds the running consumer to the server's list of known consumers, if it is durable and synced. */
+void hosted_add_known_consumer(const struct hosted_stream *, slice consumer);
 /* Removes a consumer. Call it before its files are deleted. */
-void hosted_inventory_remove_consumer(const struct hosted_stream *, slice consumer);
-/* Removes all consumers of a stream that is deleted or, with `is_restored`, replaced by a backup. */
-void hosted_inventory_clear_consumers(const struct hosted_stream *, bool is_restored);
+void hosted_remove_known_consumer(const struct hosted_stream *, slice consumer);
+/* Drops a stream's consumers from the list when it is deleted or (`is_restored`) replaced by a backup. */
+void hosted_clear_known_consumers(const struct hosted_stream *, bool is_restored);
 
 #endif

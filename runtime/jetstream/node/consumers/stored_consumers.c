@@ -46,7 +46,7 @@ bool hosted_consumers_open(struct hosted_stream *h, struct found_consumer *c, st
 {
     JS_ASSERT_OWNER(h->shard);
     if (h->restored != NULL)
-        hosted_inventory_clear_consumers(h, true);
+        hosted_clear_known_consumers(h, true);
     for (; c != NULL; c = c->next) {
         struct hosted_consumer *opened =
             hosted_consumer_start(h, c->name, &c->config, c->created, &(struct consumer_origin){0}, why);
@@ -60,7 +60,7 @@ bool hosted_consumers_open(struct hosted_stream *h, struct found_consumer *c, st
         }
         if (opened != NULL)
             hosted_states_forget(h, c->name);
-        hosted_inventory_add_consumer(h, c->name);
+        hosted_add_known_consumer(h, c->name);
         if (opened != NULL && opened->engine != NULL)
             rewind_if_ahead_of_stream(h, opened->engine);
         if (opened != NULL && h->restored != NULL && h->shard->node->clustered != NULL &&
@@ -70,7 +70,7 @@ bool hosted_consumers_open(struct hosted_stream *h, struct found_consumer *c, st
     return true;
 }
 
-bool hosted_consumer_has_failed(const struct hosted_stream *h, slice name)
+bool hosted_consumer_failed_to_open(const struct hosted_stream *h, slice name)
 {
     const struct js_node *n = h->shard->node;
     if (n->clustered != NULL || h->dir == NULL || !stream_has_unopened(h->engine) ||

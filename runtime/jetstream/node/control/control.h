@@ -4,9 +4,9 @@
  *   stream_engine.c  the engine and its effects   stream_goal.c       the steps of opening (goal.h)
  *   stream_turn.c    turns and messages           task.c              API tasks
  *   upkeep.c         periodic maintenance         task_queue.c        the order of tasks (task_queue.h)
- *   slow_open.c      stores that a job opens      removal.c           removal of files (removal.h)
- *   preload.c        groups that a job opens      set_aside_watch.c   what is set aside (removal.h)
- *   refill.c         a backup into memory         replica_handover.c  a planned change of leader
+ *   slow_open.c      opens stores in pool jobs    removal.c           removal of files (removal.h)
+ *   preload.c        opens groups in pool jobs    set_aside_watch.c   what is set aside (removal.h)
+ *   refill.c         restores a memory stream     replica_handover.c  a planned change of leader
  *   dormancy.c       streams of an account without JetStream (dormancy.h)
  *   review.c         yielding and balancing leadership
  *   stranded.c       consumers that leave a replica which gets no messages
@@ -48,10 +48,10 @@ struct stream_control {
     struct hosted_stream *predecessor; /* see hosted_stream_start_after; only while the stream is NEW */
     /* A failed removal may have left the predecessor's files in the directory. */
     bool has_remains;
-    bool keeps_store; /* Closing the stream passes its memory store to a struct dormant_stream. */
+    bool keeps_store; /* On close, the memory store moves to a struct dormant_stream. */
 
     /* These fields belong to the stream's turns. */
-    uint64_t noted_last;     /* For an R1 file stream in a cluster: the last sequence at the previous turn. */
+    uint64_t noted_last;     /* The last sequence at the previous turn, to detect an R1 stream's writes. */
     struct long_task upkeep; /* Is queued while the store has a maintenance backlog. */
     uint8_t prefetched;      /* The number of queued messages that the last prefetch covers. */
     bool receiver_full;      /* A direct get met backpressure, so the turn that repeats it is delayed. */
@@ -63,7 +63,7 @@ struct stream_control {
     bool awaits_unpin; /* `last` has run, and has found the released stream pinned. */
     struct epoch_node dead;
 
-    /* These fields belong to the shard's tick. */
+    /* These fields are used by the shard's periodic tick (upkeep.c). */
     struct stream_control *next_watched, **watched_link;
     int64_t index_bytes; /* The size of the stream's subject index, as last added to the memory budget. */
 };
@@ -143,9 +143,9 @@ void js_shard_begin(struct js_shard *);
 void js_shard_stop(struct js_shard *);
 /* Maintains the stream's store in the next turns, in rotation with the others, until it has no backlog. */
 void js_shard_queue_upkeep(struct js_shard *, struct hosted_stream *);
-/* Makes the shard's next tick visit an open stream, whose store may have changed. */
+/* Makes the shard's next tick check an open stream's store. Call it when the store may have changed. */
 void js_shard_schedule_stream_upkeep(struct hosted_stream *);
-/* Ends the ticks' visits of a closed stream, and takes its subject index out of the memory budget. */
+/* Removes a closed stream from the shard's tick, and its subject index from the memory budget. */
 void js_shard_cancel_stream_upkeep(struct hosted_stream *);
 
 /* ==== task.c: runs the tasks of the JetStream API (api/api.h). The tasks of one stream start in order, and

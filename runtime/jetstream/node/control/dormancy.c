@@ -41,11 +41,12 @@ static bool keep_consumer(struct dormant_stream *d, const struct consumer *c)
 
 static bool save_in_memory_raft_log(struct dormant_stream *d, const struct group_member *m)
 {
-    return m == NULL || m->group == NULL || !m->config.memory || dormant_put_log(d, m->config.name, m->group);
+    return m == NULL || m->group == NULL || !m->config.memory ||
+           dormant_save_raft_log(d, m->config.name, m->group);
 }
 
-/* Copies the in-memory state, except the store, to the record. Returns false on allocation failure. */
-static bool keep_memory_state(struct dormant_stream *d, struct hosted_stream *h)
+/* Saves the stream's in-memory Raft logs and consumers in `d`. Returns false on allocation failure. */
+static bool save_in_memory_state(struct dormant_stream *d, struct hosted_stream *h)
 {
     bool ok = save_in_memory_raft_log(d, replica_member(h));
     for (size_t i = 0; i < h->consumers.members.count; i++)
@@ -74,14 +75,14 @@ static struct dormant_stream *new_dormant_stream(const struct hosted_stream *h)
     return d;
 }
 
-enum store_rc js_dormancy_close_keeping_memory(struct js_goal *g)
+enum store_rc js_dormancy_close_stream(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     JS_ASSERT_OWNER(h->shard);
     if (hosted_stream_is_open(h) && has_anything_in_memory(h)) {
         js_dormant_free(h->dormant);
         h->dormant = new_dormant_stream(h);
-        if (h->dormant == NULL || !keep_memory_state(h->dormant, h))
+        if (h->dormant == NULL || !save_in_memory_state(h->dormant, h))
             log_err(h->shard->node->options.log,
                     "out of memory: stream '%.*s > %s' loses what it has in memory",
                     LOG_SLICE(h->account->name), h->name);
@@ -90,7 +91,7 @@ enum store_rc js_dormancy_close_keeping_memory(struct js_goal *g)
         return hosted_stream_close(h, false);
     }
     enum store_rc rc = hosted_stream_close(h, false);
-    g->dormant = h->dormant; /* A stream that has not opened yet still has its previous record. */
+    g->dormant = h->dormant; /* If the stream never opened, this is still its earlier dormant state. */
     h->dormant = NULL;
     return rc;
 }
@@ -101,9 +102,9 @@ void js_dormancy_prepare_reopen(const struct js_goal *g)
     struct dormant_stream *d = h->dormant;
     if (d == NULL)
         return;
-    /* The messages of a replica are of no use without the log that has led to them. */
-    bool fits =
-        g->replica == NULL || g->founds || d->store == NULL || dormant_log(d, g->replica->group.name) != NULL;
+    /* A replica's messages are useless without the Raft log that produced them. */
+    bool fits = g->replica == NULL || g->founds || d->store == NULL ||
+                dormant_find_log(d, g->replica->group.name) != NULL;
     if (d->created != g->created || !fits) {
         js_dormant_free(d);
         h->dormant = NULL;
@@ -119,7 +120,7 @@ void js_dormant_free(struct dormant_stream *d)
         return;
     struct store *store = dormant_take_store(d);
     if (store != NULL)
-        (void)store_close(store, 0); /* A memory store cannot fail. */
+        (void)store_close(store, 0); /* Closing a memory store cannot fail. */
     while (d->logs.count > 0)
         dormant_drop_log(d, d->logs.items[d->logs.count - 1].name);
     free(d->logs.items);
@@ -129,7 +130,7 @@ void js_dormant_free(struct dormant_stream *d)
     free(d);
 }
 
-void js_dormant_drop(struct js_account *a, slice stream)
+void js_dormant_drop_stream(struct js_account *a, slice stream)
 {
     js_dormant_free(names_take(&a->dormant, stream));
     while (stream.len == 0 && a->dormant.count > 0)

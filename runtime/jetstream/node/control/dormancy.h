@@ -1,4 +1,4 @@
-/* dormancy.h: closes a stream into a dormant record (hosted/dormant.h), and opens it from one.
+/* dormancy.h: saves a closing stream's in-memory state (hosted/dormant.h), and restores it on reopening.
  *
  * Owner thread: the stream's loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_DORMANCY_H
@@ -9,13 +9,13 @@
 
 /* Closes the goal's stream, and moves its in-memory state to the goal's `dormant`. An allocation failure is
  * logged, and loses part of that state. Returns the result of closing. */
-enum store_rc js_dormancy_close_keeping_memory(struct js_goal *);
-/* Call it before the goal's stream opens. It prepares the stream's dormant record for use, or frees the
- * record if the stream has been replaced or has changed its Raft group. */
+enum store_rc js_dormancy_close_stream(struct js_goal *);
+/* Call it before the goal's stream opens. It gives the stream the consumer states of its dormant stream, or
+ * frees the dormant stream if the stream was recreated or has another Raft group. */
 void js_dormancy_prepare_reopen(const struct js_goal *);
 /* Frees a dormant record on the loop that owns it. NULL is allowed. */
 void js_dormant_free(struct dormant_stream *);
 /* [API loop] Frees the account's dormant record of that stream, or all its records for an empty name. */
-void js_dormant_drop(struct js_account *, slice stream);
+void js_dormant_drop_stream(struct js_account *, slice stream);
 
 #endif

@@ -161,7 +161,7 @@ static void confirm_removal(struct js_goal *g)
     }
     bool pending = storage_edits_pending(n->writer.storage, dir);
     g->removed_dir = pending ? must_strdup(dir) : NULL;
-    /* The job replaces this STORE_CLOSED by its result, if it runs. */
+    /* STORE_CLOSED is the result if the pool job that awaits the removal never runs. */
     g->rc = pending ? STORE_CLOSED : files_rc(storage_removal_error(n->writer.storage, g->removal_failures));
     g->removal =
         (struct js_open_job){.shard = g->shard, .work = await_removal, .done = removal_awaited, .ctx = g};
@@ -230,7 +230,7 @@ static bool regroup_stream(const struct js_goal *g)
     bool leaves = h->replica != NULL;
     if (leaves && !replica_release(h))
         return false;
-    if (leaves) /* The group's messages are on other servers too. */
+    if (leaves) /* Only messages stored without replicas raise the volume's generation, so skip the rest. */
         h->control->noted_last = hosted_store_state(h).last;
     for (size_t i = 0; leaves && i < h->consumers.hosted.count;
          i++) /* The consumers may have left their Raft groups before the stream did. */
@@ -345,7 +345,7 @@ static void end_stream(struct js_goal *g)
     if (g->want == JS_WANT_SUSPENDED)
         hosted_states_keep(h);
     g->rc = removes           ? remove_asset(g, g->why)
-            : g->goes_dormant ? js_dormancy_close_keeping_memory(g)
+            : g->goes_dormant ? js_dormancy_close_stream(g)
                               : hosted_stream_close(h, false);
     if (removes)
         confirm_removal(g);
@@ -456,7 +456,7 @@ static void consumer_created_durably(struct net_task *task, struct net_loop *)
         return;
     const struct hosted_consumer *c = hosted_consumer_find(g->stream, g->consumer);
     if (g->rc == STORE_OK || c == NULL || c->replica != NULL || consumer_created(c->engine) != g->created) {
-        hosted_inventory_add_consumer(g->stream, g->consumer);
+        hosted_add_known_consumer(g->stream, g->consumer);
         finish_goal(g, JS_GOAL_OPENED); /* A later goal may have dealt with the consumer. */
         return;
     }
@@ -538,7 +538,7 @@ static void reconcile_consumer(struct js_goal *g)
     } else if (offered && g->want == JS_WANT_RUNNING && g->replica == NULL && g->client == NULL) {
         finish_goal(g, JS_GOAL_UPDATED); /* This server's table may be outdated. */
     } else if (c == NULL && r == NULL && g->want != JS_WANT_RUNNING &&
-               !(g->want == JS_WANT_REMOVED && (offered || hosted_consumer_has_failed(h, g->consumer)))) {
+               !(g->want == JS_WANT_REMOVED && (offered || hosted_consumer_failed_to_open(h, g->consumer)))) {
         fail(g, JS_GOAL_ABSENT, JS_ERR_CONSUMER_NOT_FOUND);
     } else if (g->want == JS_WANT_REMOVED) {
         g->led = c != NULL || r == NULL || !js_group_has_live_leader(r->member.group);
@@ -548,8 +548,7 @@ static void reconcile_consumer(struct js_goal *g)
         }
         g->rc = remove_asset(g, g->why);
         confirm_removal(g);
-    } else if (h->replica == NULL &&
-               !stream_block_until_removals_durable(h->engine, js_shard_now(h->shard))) {
+    } else if (h->replica == NULL && !stream_sync_removals_blocking(h->engine, js_shard_now(h->shard))) {
         /* The consumer's start position must not depend on a removal that a failed write may still undo. */
         g->rc = stream_read_error(h->engine) != STORE_OK ? stream_read_error(h->engine) : STORE_WRITE_FAILED;
         fail_to_save(g, c != NULL ? JS_GOAL_FAILED : JS_GOAL_NOT_OPENED);

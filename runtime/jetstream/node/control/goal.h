@@ -84,7 +84,7 @@ struct js_goal {
     bool shared;   /* other servers have the same goal, and one of them may reply */
     /* The goal creates a new asset, whose assignment the meta leader removes if that fails. */
     bool revocable;
-    bool goes_dormant; /* With JS_WANT_CLOSED, `dormant` gets what the stream has only in memory. */
+    bool goes_dormant; /* With JS_WANT_CLOSED: move the stream's in-memory state to `dormant`. */
     /* The stream's directory may have more consumers than `consumers` lists. */
     bool lacks_consumers;
     enum js_removal_reason why;       /* The reason for JS_WANT_EMPTIED and JS_WANT_REMOVED. */

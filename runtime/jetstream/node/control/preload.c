@@ -42,8 +42,8 @@ static void done(void *ctx)
 static struct js_preload *start(struct hosted_stream *h, slice name, const struct replica_config *c)
 {
     struct js_shard *s = h->shard;
-    /* A log that was kept in memory (dormant.h) may be read only on the stream's loop, and not by a job. */
-    if (dormant_log(h->dormant, c->group.name) != NULL)
+    /* A dormant stream's log (dormant.h) may be read only on the stream's loop, not by a pool job. */
+    if (dormant_find_log(h->dormant, c->group.name) != NULL)
         return NULL;
     struct js_preload *p = must_calloc(1, sizeof *p);
     p->group = js_group_load_new(s->node->cluster, s->loop->index, &c->group, s->node->writer.storage);

@@ -91,11 +91,11 @@ static enum store_rc delete_consumer(struct js_node *n, const struct js_removal 
     enum store_rc rc = STORE_OK;
     assert(js_removal_deletes(r->why));
     struct storage_port *port = r->hosted->shard->host.port;
-    storage_plug(port); /* Both removals then share one group commit. */
+    storage_plug(port); /* The inventory entry and the consumer's files are removed in one group commit. */
     char path[DISK_PATH_MAX];
-    const bool has_failed = hosted_consumer_has_failed(r->hosted, r->name.consumer);
+    const bool has_failed = hosted_consumer_failed_to_open(r->hosted, r->name.consumer);
     if (c != NULL || has_failed)
-        hosted_inventory_remove_consumer(r->hosted, r->name.consumer);
+        hosted_remove_known_consumer(r->hosted, r->name.consumer);
     if (replica != NULL)
         consumer_replica_close(replica, true);
     else if (c != NULL)

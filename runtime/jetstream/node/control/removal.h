@@ -36,7 +36,7 @@ enum store_rc js_remove(struct js_node *, const struct js_removal *);
  *
  * The functions wait for the disk. */
 
-/* [js_node_new] Lists the directories that were set aside, and logs their totals. */
+/* Lists the directories that were set aside, and logs their totals. Only js_node_new calls this. */
 void js_set_aside_open(struct js_node *);
 /* These start and stop the timer, when the API loop starts and stops. */
 void js_set_aside_start(struct js_node *);

@@ -106,8 +106,8 @@ static void stream_changed(void *ctx)
         !handover_holds(&m->handover))
         hosted_stream_resubscribe(m->stream);
     const struct codec_json_strings *subjects = &stream_config(m->stream->engine)->subjects;
-    handover_number_requests(&m->handover, &m->stream->box, m->stream->account, subjects->items,
-                             subjects->count);
+    handover_update_request_numbering(&m->handover, &m->stream->box, m->stream->account, subjects->items,
+                                      subjects->count);
     hosted_stream_wake(m->stream);
 }
 
@@ -154,8 +154,8 @@ static void consumer_changed(void *ctx)
     const slice subject = slice_str(pulls);
     if (!handover_holds(&r->member.handover))
         consumer_replica_stop_listening(r);
-    handover_number_requests(&r->member.handover, &h->box, h->account, &subject,
-                             r->config.deliver_subject.len == 0);
+    handover_update_request_numbering(&r->member.handover, &h->box, h->account, &subject,
+                                      r->config.deliver_subject.len == 0);
     struct hosted_consumer *c = r->retired != NULL ? r->retired : hosted_of(r);
     if (c != NULL && r->member.handover.out.state == HANDOVER_DRAINING)
         hosted_consumer_yield_pulls(c);

@@ -4,16 +4,16 @@
 #include "jetstream/node/control/control.h"
 #include "jetstream/raft_groups/balance.h"
 
-/* Returns whether balancing may move this member's leadership. A consumer stays if its client would lose a
- * pin, or if it is busy and on the server that leads its stream, where it would return anyway. */
-static bool may_move(const struct group_member *m)
+/* Returns whether leader balancing may move this member's leadership. It skips a consumer with a pinned
+ * client, and a busy consumer on its stream leader's server, because beside_leader.c keeps it there. */
+static bool may_move_leadership(const struct group_member *m)
 {
     if (handover_is_active(&m->handover) || !m->handover.ops->serves(m->handover.ctx))
         return false;
     const struct hosted_consumer *c =
         m->consumer != NULL ? hosted_consumer_find(m->stream, slice_str(m->consumer)) : NULL;
     return c == NULL ||
-           !(consumer_has_pinned_client(c->engine) || beside_leader_is_busy_and_colocated(c->replica));
+           !(consumer_has_pinned_client(c->engine) || beside_leader_has_active_consumer(c->replica));
 }
 
 static void review(struct group_member *m, const struct js_lag *lag, uint32_t leads[JS_LEAD_KINDS])
@@ -31,7 +31,7 @@ static void review(struct group_member *m, const struct js_lag *lag, uint32_t le
     if (!s.leading || s.peers.count < 2)
         return;
     leads[kind]++;
-    raft_id to = may_move(m) ? js_balance_take_turn(c, m->group, kind) : 0;
+    raft_id to = may_move_leadership(m) ? js_balance_take_turn(c, m->group, kind) : 0;
     if (to != 0)
         (void)handover_begin(&m->handover, to); /* The call cannot fail, because this member leads. */
 }

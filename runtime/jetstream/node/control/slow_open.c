@@ -141,7 +141,7 @@ bool hosted_stream_slow_open(struct hosted_stream *h, const struct stream_config
     struct js_store_opening *f = prepare(h, c, created);
     if (f == NULL)
         return false;
-    /* A cluster, or a recovery from the tier, can create a stream again with the same creation time. */
+    /* Only a standalone stream without a tier is surely new. Others may have existed in an earlier run. */
     if (!takes_long && s->node->clustered == NULL && !stream_wants_tier(c))
         stream_mark_created_in_this_server_run(h->engine);
     f->fn = fn;

@@ -9,8 +9,8 @@
 
 /* ---- effects ---- */
 
-/* Sends a reply to a get. The requester chooses the reply subject. On a subject with `stamp_publisher`, the
- * reply could pass for a new message from the stored message's publisher, so that header is removed. */
+/* Sends the reply to a message get. If the requester's reply subject has `stamp_publisher`, the stored stamp
+ * is removed, or the reply could pass for a new message from the original publisher. */
 static enum delivery_verdict send_reply(struct hosted_stream *h, struct js_outgoing out)
 {
     if (out.hdr.len == 0 || !stamp_is_enabled_for_account(account_share(h->account)) ||
@@ -22,7 +22,7 @@ static enum delivery_verdict send_reply(struct hosted_stream *h, struct js_outgo
     out.hdr = plain != NULL ? plain->hdr : SLICE_EMPTY;
     const enum delivery_verdict verdict =
         plain != NULL ? js_shard_send(h->shard, h->account, &out) : DELIVERY_NO;
-    stamp_release(&room);
+    stamp_free_message_copy(&room);
     return verdict;
 }
 
@@ -41,7 +41,7 @@ static void send_republished(void *ctx, const struct stream_message *m)
     pacing->pause = 0;
     const bool has_copy = mqtt_hooks.node.copy_republished(h, m);
     if (m->reply.len > 0 && m->subject.ptr[0] == '$')
-        return; /* This publish was only the stored copy for MQTT's sessions, so nothing else is sent. */
+        return; /* This is the copy for $MQTT_msgs, not the live message, so only the hook above gets it. */
     js_shard_send(
         h->shard, h->account,
         &(struct js_outgoing){.to = m->subject, .hdr = m->hdr, .data = m->data, .has_mqtt_copy = has_copy});
@@ -120,7 +120,7 @@ static bool may_expire(void *ctx)
     return g != NULL && js_cluster_quorum_agrees_on_time(h->shard->node->cluster, g, hosted_wall_offset(h));
 }
 
-/* A single server opens the consumers with their stream, and a cluster member only afterwards. */
+/* In a cluster, consumers open after their stream, so the stream must also have caught up with its goals. */
 static bool has_loaded_all_consumers(void *ctx)
 {
     const struct hosted_stream *h = ctx;
@@ -170,7 +170,7 @@ struct stream *hosted_engine_new(struct hosted_stream *h, const struct stream_co
                                         .trace = on_trace},
                                .quota = js_quota_of(h),
                                .overdraw = js_quota_overdraw,
-                               .stage = js_quota_stage,
+                               .stage = js_quota_reserve_batch,
                                .batches = hosted_batch_limits(node),
                                .atomic_batches = &node->atomic_batches,
                                .fast_batches = &node->fast_batches};

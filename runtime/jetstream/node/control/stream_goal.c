@@ -13,9 +13,9 @@
 #include "jetstream/stream/restored.h"
 #include "store/storage_job.h"
 
-/* Removes the files of a stream whose creation failed, so that no later start finds it. The removal is
- * journaled, which needs no descriptor and takes effect even if the files cannot be removed yet. */
-static void remove_files_of_refused_stream(const struct js_goal *g)
+/* Removes the files of a stream whose creation failed, so that no later start finds it. The removal goes
+ * through the journal, so it needs no file descriptor and holds even if the files cannot be unlinked yet. */
+static void clean_up_failed_create(const struct js_goal *g)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     const struct hosted_stream *h = g->stream;
@@ -28,7 +28,8 @@ static void remove_files_of_refused_stream(const struct js_goal *g)
                 store_rc_text(files_rc(rc)));
 }
 
-/* Returns true if a client of a single server creates a stream, and nothing of value is in its directory. */
+/* Returns true if a client is creating the stream on a single server, and the stream's directory is absent or
+ * awaits removal. */
 static bool will_create_stream_directory(const struct js_goal *g)
 {
     const struct js_node *n = g->shard->node;
@@ -50,7 +51,7 @@ static void end(struct js_goal *g, enum js_goal_result result)
     if (result == JS_GOAL_NOT_OPENED)
         (void)hosted_stream_close(g->stream, false); /* The storage logs a failure. */
     if (result == JS_GOAL_NOT_OPENED && g->creates_directory)
-        remove_files_of_refused_stream(g);
+        clean_up_failed_create(g);
     if (result != JS_GOAL_INTERRUPTED)
         g->stream->restored = NULL;
     g->opened(g, result);
@@ -121,8 +122,8 @@ static void list_consumers_used_by_mirror(void *ctx, const struct stream_config 
 {
     const struct copy_listing *l = ctx;
     const struct hosted_stream *h = l->origin;
-    sourcing_list_consumers(copy, h->account->name, h->shard->node->options.domain, slice_str(h->name),
-                            l->names);
+    sourcing_list_consumers_on_origin(copy, h->account->name, h->shard->node->options.domain,
+                                      slice_str(h->name), l->names);
 }
 
 static void list_consumers_of_mirrors(void *stream, struct byte_buf *names)

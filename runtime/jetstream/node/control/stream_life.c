@@ -166,7 +166,8 @@ bool hosted_stream_prepare(struct hosted_stream *h, const struct stream_config *
     else if (h->state != HOSTED_STREAM_CLOSED)
         hosted_stream_set_state(h, HOSTED_STREAM_CLOSED);
     if (c->storage == STORE_FILE)
-        h->dir = must_printf("%s/%.*s/streams/%s", h->shard->node->dir, LOG_SLICE(h->account->name), h->name);
+        h->dir =
+            must_asprintf("%s/%.*s/streams/%s", h->shard->node->dir, LOG_SLICE(h->account->name), h->name);
     if (h->engine == NULL)
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     mqtt_hooks.node.open(h);
@@ -239,7 +240,7 @@ static void on_queue_closed(struct internal_sub *box)
     net_post(box->mail.owner, &h->control->last);
 }
 
-/* Ends the stream's subscriptions and consumers, and makes its last changes. */
+/* Ends the stream's subscriptions and consumers. Unless `destroy` is set, it writes the checkpoint files. */
 static void begin_close(struct hosted_stream *h, bool destroy)
 {
     js_snapshots_end(h);
@@ -258,7 +259,7 @@ static void begin_close(struct hosted_stream *h, bool destroy)
         known_streams_remove_later(&h->shard->node->root, h->shard->host.port, h->account->name,
                                    slice_str(h->name), h->shard->node->options.log);
     if (destroy && hosted_stream_is_open(h))
-        hosted_inventory_clear_consumers(h, false);
+        hosted_clear_known_consumers(h, false);
     while (h->consumers.replicas != NULL)
         consumer_replica_close(h->consumers.replicas, destroy);
     while (h->consumers.hosted.count > 0)

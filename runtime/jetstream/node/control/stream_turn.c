@@ -48,14 +48,13 @@ static void raise_volume_generation(struct js_account *a, slice, const struct js
 }
 
 /* Raises the volume's generation after an R1 stream has stored messages (raft_groups/generations.c). */
-static void report_unreplicated_writes(struct hosted_stream *h)
+static void raise_volume_generation_on_write(struct hosted_stream *h)
 {
     struct js_cluster *cluster = h->shard->node->cluster;
     if (cluster == NULL || h->replica != NULL || h->dir == NULL || !hosted_stream_is_open(h))
         return;
     uint64_t last = hosted_store_state(h).last;
-    if (last > h->control->noted_last && js_cluster_on_unreplicated_write(cluster))
-        /* If this call is lost, the next tick raises the generation. */
+    if (last > h->control->noted_last && js_cluster_test_and_set_dirty(cluster))
         js_call_api(h->js_account, h->name, raise_volume_generation, (struct js_args){0});
     h->control->noted_last = last;
 }
@@ -84,7 +83,7 @@ void hosted_stream_run(struct hosted_stream *h)
         hosted_latency_check(h);
     mqtt_hooks.node.turn(h, now);
     hosted_checkpoint_turn(h, now);
-    report_unreplicated_writes(h);
+    raise_volume_generation_on_write(h);
     if (hosted_stream_leads(h))
         hosted_source_turn(h, now);
     js_goals_reply(h);
@@ -114,7 +113,7 @@ void hosted_stream_maintain(struct hosted_stream *h, int64_t now)
     js_shard_schedule_stream_upkeep(h);
     store_drop_lost(stream_store(h->engine));
     stream_forget_accepted_loss(h->engine);
-    /* The store logs a failure, and retries. */
+    /* The store logs its own failures and retries. */
     (void)store_maintain(stream_store(h->engine), stream_wall(h->engine, now));
     if (h->lacks_memory) {
         h->lacks_memory = !hosted_source_update(h, now);

@@ -40,7 +40,7 @@ static void finish_as(struct js_waiter *w, bool ok)
 void js_task_abandon(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
-    erasure_close(h);
+    erasure_free_stream_state(h);
     for (struct js_waiter *w = h->control->running, *next; w != NULL; w = next) {
         next = w->next;
         if (!h->shard->stopped) {
@@ -306,7 +306,7 @@ static void run_consumer_task(struct js_waiter *w)
     if (r != NULL && r->suspended != NULL) {
         DLIST_UNLINK(w, next, link);
         js_task_await_consumer(w, r);
-    } else if (c == NULL && hosted_consumer_has_failed(w->stream, w->task->consumer)) {
+    } else if (c == NULL && hosted_consumer_failed_to_open(w->stream, w->task->consumer)) {
         finish_as(w,
                   js_fail_text(&w->failure, JS_ERR_CONSUMER_OFFLINE_REASON, "%s", CONSUMER_UNREADABLE_TEXT));
     } else if (c == NULL) {
@@ -400,7 +400,8 @@ static bool check_store(struct js_waiter *w)
     const struct hosted_consumer *c = kind == JS_CONSUMER_INFO && rc != STORE_OK
                                           ? hosted_consumer_find(w->stream, w->task->consumer)
                                           : NULL;
-    /* After a read error, a replicated stream's consumer has valid counts until a recount fails. */
+    /* After a read error, an info request for a consumer of an R1 stream always fails. In a replicated stream
+     * it fails only if the consumer's num_pending is unknown. */
     const bool counts =
         kind == JS_CONSUMER_INFO && (stream_config(w->stream->engine)->num_replicas <= 1 ||
                                      (c != NULL && consumer_num_pending_is_unknown(c->engine)));

@@ -7,7 +7,7 @@
 #include "store/subject_index.h"
 #include "jetstream/node/replica/replica.h"
 
-#define MAINTAINED_MIN 64 /* The minimum of streams that a tick maintains, time permitting. */
+#define MAINTAINED_MIN 64 /* A tick calls hosted_stream_maintain for at least this many streams. */
 #define ROTATION_TICKS 60 /* Every stream is maintained within this many ticks. */
 #define PROBES_MAX     64 /* The most stores that probe the disk in one tick. */
 
@@ -48,7 +48,7 @@ void js_shard_queue_upkeep(struct js_shard *s, struct hosted_stream *h)
         net_arm(s->loop, &s->round, env_mono_ns(s->loop->env) + 1, on_round, s);
 }
 
-static void charge_subject_index_to_memory_budget(struct hosted_stream *h)
+static void update_index_memory_usage(struct hosted_stream *h)
 {
     struct store *store = hosted_stream_is_open(h) ? store_local(stream_store(h->engine)) : NULL;
     const struct subject_index *index = store != NULL ? store->ops->index(store) : NULL;
@@ -67,11 +67,11 @@ void js_shard_schedule_stream_upkeep(struct hosted_stream *h)
 void js_shard_cancel_stream_upkeep(struct hosted_stream *h)
 {
     DLIST_UNLINK(h->control, next_watched, watched_link);
-    charge_subject_index_to_memory_budget(h);
+    update_index_memory_usage(h);
 }
 
-/* Lets a store that cannot write probe the disk, so that the health check recovers without a publish. Queues
- * a store that has maintenance left, and wakes a tier that has to free the disk. */
+/* Makes a store that cannot write probe the disk, so that the health check recovers without a publish. Also
+ * queues pending store maintenance, and wakes the tier if it must free disk space. */
 static void check_store_on_tick(struct hosted_stream *h, unsigned *probes, int64_t now)
 {
     if (status_of(h).failure != STORE_OK && (*probes)++ < PROBES_MAX)
@@ -79,18 +79,18 @@ static void check_store_on_tick(struct hosted_stream *h, unsigned *probes, int64
     if (!hosted_stream_is_open(h))
         return;
     const struct store_status status = status_of(h);
-    charge_subject_index_to_memory_budget(h);
+    update_index_memory_usage(h);
     if (status.backlog)
         js_shard_queue_upkeep(h->shard, h);
     if (status.backlog || status.failure != STORE_OK || stream_tier(h->engine) != NULL)
         js_shard_schedule_stream_upkeep(h);
-    stream_tier_watch_disk(h->engine);
+    stream_tier_wake_if_disk_full(h->engine);
     if (h->replica != NULL && replica_lacks_tier(h->replica))
         replica_check_lag(h->replica); /* A leader does not check its lag in its own turns. */
 }
 
-/* Visiting a stream may change the list of watched streams, so the list is detached first. */
-static void check_scheduled_stores(struct js_shard *s, int64_t now)
+/* Checking a stream may add it to s->watched again, so the list is detached first. */
+static void check_stores_due_for_upkeep(struct js_shard *s, int64_t now)
 {
     struct stream_control *due = s->watched;
     unsigned probes = 0;
@@ -104,7 +104,7 @@ static void check_scheduled_stores(struct js_shard *s, int64_t now)
     }
 }
 
-/* The rotation finds the work that no change has announced, such as a block whose fsync has failed. */
+/* Maintains all streams in turn, to find work that nothing has scheduled, such as after a failed fsync. */
 static void maintain_next_streams_in_rotation(struct js_shard *s, int64_t now)
 {
     const size_t share = s->stream_count / ROTATION_TICKS + 1;
@@ -122,7 +122,7 @@ static void on_tick(void *ctx)
     js_clock_follow(s);
     int64_t now = js_shard_now(s);
     maintain_next_streams_in_rotation(s, now);
-    check_scheduled_stores(s, now);
+    check_stores_due_for_upkeep(s, now);
     store_cache_rest(s->host.cache);
     if (s->loop->index == 0)
         descriptors_close_idle(s->host.disk);
@@ -149,7 +149,7 @@ void js_shard_stop(struct js_shard *s)
     net_disarm(s->loop, &s->round);
     js_open_jobs_stop(s);
     js_task_queues_stop(s);
-    storage_begin_stop(s->host.port);
+    storage_begin_shutdown(s->host.port);
     for (struct hosted_stream *h = s->streams; h != NULL; h = h->next)
         hosted_stream_begin_stop(h);
     while (s->streams != NULL) {

@@ -6,7 +6,7 @@
 #include "base/name_escape.h"
 #include "jetstream/config/document.h"
 
-/* Returns PREFIX, the account, a dot and `token`. The caller frees `ptr`. */
+/* Returns the subject `prefix` + `account` + "." + `token`. The caller frees `ptr`. */
 static inline struct codec_out js_account_subject(const char *prefix, slice account, slice token)
 {
     struct codec_out out = MUST_OUT;

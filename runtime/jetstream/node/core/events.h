@@ -22,7 +22,7 @@ enum js_event_kind {
     JS_EVENT_RECOVERED, /* The consumers that the stream has offered to other servers may run here again. */
     JS_EVENT_MEMBERS_DIFFER, /* A Raft group has other members than its assignment. */
     JS_EVENT_NEEDS_BARRIER,
-    JS_EVENT_SIZE_CHANGED, /* The stream has changed by a notable part of its account's quota. */
+    JS_EVENT_SIZE_CHANGED, /* The stream's size has changed by 1/USAGE_PARTS of its account's limit. */
     JS_EVENT_UNRESTORED, /* No replica has a message of the backup. `number` is the stream's creation time. */
 
     JS_EVENT_REQUEST_RELEASED, /* The event is a struct js_released_request. */
@@ -72,7 +72,7 @@ struct js_released_request {
 void js_event_post(struct js_node *, struct js_event *, enum js_event_kind);
 /* [API loop] Calls the handler at once for an event without data. */
 void js_event_raise(struct js_node *, enum js_event_kind);
-/* [any] Queues a copy of the report. */
+/* [any] Posts a copy of the report to the node's event handler on the API loop. */
 void js_report(enum js_event_kind, struct js_report);
 /* [the shard's loop] Passes a request to the API again, at once if this is the API loop. On allocation
  * failure it drops the request. */

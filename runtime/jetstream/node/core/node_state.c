@@ -21,7 +21,7 @@ struct hosted_stream *js_node_hosted(const struct js_node *n, slice account, sli
 
 struct catalog_stream *js_node_listed(const struct js_node *n, slice account, slice stream)
 {
-    const struct catalog_account *a = catalog_account(n->meta, account);
+    const struct catalog_account *a = catalog_find_account(n->meta, account);
     return a == NULL ? NULL : catalog_stream(a, stream);
 }
 

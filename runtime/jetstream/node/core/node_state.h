@@ -188,10 +188,10 @@ void js_put_server(const struct js_node *, struct codec_json_writer *);
 void js_advise_server(const struct js_shard *, slice subject, const char *type,
                       void (*put)(struct codec_json_writer *, const void *), const void *ctx);
 
-/* ==== post.c: calls on the API loop. control/task_queue.h has those on a stream's loop.
+/* ==== post.c: posts function calls to the API loop. For a stream's loop, see control/task_queue.h.
  *
- * The calls from one loop run in their order. The function gets a copy of the arguments, which is valid until
- * it returns. */
+ * Calls from one loop run in the order posted. The function gets a copy of the arguments, which is valid
+ * until it returns. */
 
 struct js_args {
     slice name, text;

@@ -146,7 +146,7 @@ struct js_outgoing {
     slice data;
     /* The message is a request. Only then may it reach the JetStream API. */
     bool calls_api;
-    bool has_mqtt_copy; /* MQTT sessions get the message from their store (mqtt/delivery/copy.h). */
+    bool has_mqtt_copy; /* MQTT sessions get a stored copy of it instead (mqtt/delivery/copy.h). */
     bool may_retry;     /* a subscriber with a full outbox may refuse it for now */
     const struct origin_client *client; /* the requester, for service imports; or NULL */
     const struct account *after;        /* see struct origin; or NULL */
@@ -159,8 +159,8 @@ void js_shard_log(void *shard, int level, const char *line);
 /* Writes `len` random letters and digits, without a NUL. */
 void js_shard_token(const struct js_shard *, char *to, size_t len);
 
-/* Subscribes the queue to a formatted subject of at most 1023 bytes, unless *sub is set already. Returns
- * false if the subject is invalid or longer. */
+/* Subscribes the internal_sub to a formatted subject, unless *sub is set already. Returns false if the
+ * subject is invalid or exceeds 1023 bytes. */
 __attribute__((format(printf, 5, 6))) bool js_subscribe(struct internal_sub *, struct account *,
                                                         struct sub **sub, uint32_t tag, const char *fmt, ...);
 /* Ends those of the `count` subscriptions that are not NULL, and sets them to NULL. */
@@ -171,7 +171,8 @@ struct sub *js_subscribe_service(struct js_shard *, struct account *, struct del
 /* Works like js_subscribe_service, in a queue group. */
 struct sub *js_subscribe_service_in(struct js_shard *, struct account *, const struct delivery_service *,
                                     slice subject, slice queue);
-/* Returns a subscription that is in no sublist. A service uses it to put messages into the queue. */
+/* Returns a subscription that is in no sublist. A service delivers a message to it in order to put that
+ * message into the internal_sub's mailbox. */
 struct sub *js_enqueue_sub_new(struct internal_sub *);
 
 /* ==== shard.c: the offset between a shard's two clocks.

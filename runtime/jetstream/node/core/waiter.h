@@ -75,7 +75,7 @@ struct js_waiter {
     struct {
         uint64_t count, index;
         int64_t until;
-    } erase; /* what the reply to an erase waits for (replica/erasure.h) */
+    } erase; /* The reply awaits `count` local erases, and followers' reports of `index` up to `until`. */
     struct consumer_waiter counted;
     struct leader_waiter checked;
     /* The waiter is in stream_control.running while its task runs. A struct js_waiters uses only `next`. */
@@ -84,7 +84,7 @@ struct js_waiter {
 
 /* Returns a waiter that borrows the task. */
 struct js_waiter *js_waiter_new(struct js_node *, struct js_task *);
-/* Returns a waiter with its own copy of the request's kind, names and addresses. */
+/* Returns a waiter with its own copy of the request's kind, names and reply information. */
 struct js_waiter *js_waiter_copy(struct js_node *, const struct js_task *request);
 /* Frees a waiter, which may be NULL, without a reply. A local task stays with the API. */
 void js_waiter_free(struct js_waiter *);

@@ -1,12 +1,13 @@
-/* The messages and the timer of a handover. A message has the consumer's name, its kind, the sender and the
- * term. A request's tag, subject, reply subject, headers and payload follow, and its number. */
+/* The protocol messages and the timer of a handover. Each message has the consumer's name, the message kind,
+ * the sender and the term. A relayed request adds its tag, subject, reply subject, headers, payload and
+ * number. */
 #include "jetstream/node/handover/handover.h"
 
 #include "jetstream/node/handover/handover_private.h"
 
 #define SUBJECT    "$JSC.HANDOVER.%.*s.%.8s" /* the channel, and the receiver's peer ID */
 #define POLL       (20 * NS_PER_MS)
-#define ROUTE_POLL (2 * NS_PER_MS) /* how often numbering_has_drained_older_requests is polled */
+#define ROUTE_POLL (2 * NS_PER_MS) /* how often a successor checks for drained routes (numbering.c) */
 
 static void put_text(struct byte_buf *b, slice text)
 {
@@ -122,6 +123,6 @@ void handover_close(struct handover *h)
         return;
     outgoing_close(h);
     incoming_close(h);
-    numbering_end(h);
+    numbering_unsubscribe(h);
     net_disarm(h->shard->loop, &h->timer);
 }

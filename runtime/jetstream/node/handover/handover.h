@@ -8,21 +8,20 @@
  *     relays what still arrives     <-- LISTENING --     serves the relayed requests, and holds its own
  *     unsubscribes after 150 ms     -- END -->           serves those of its own that were not relayed
  *
- * While both are subscribed, a request reaches the successor twice. It recognizes the *twin* of a publish by
- * the number that the publisher's server gives it during a handover (delivery/peers.h). Other requests, and
- * publishes through a Go server, an earlier release or a hub, have only their contents. These count only
- * during the overlap, and if they are ambiguous a publish is stored twice.
+ * While both are subscribed, a request reaches the successor twice. It recognizes the second copy (the
+ * *twin*) by the number that the publisher's server gives it during a handover (delivery/peers.h). Other
+ * requests, and publishes through a Go server, an earlier release or a hub, have no number. They are compared
+ * by content during the overlap, and an ambiguous publish is stored twice.
  *
- * Another subscriber on the successor's server also draws the publishes from before the handover there. So
- * the successor subscribes only after a PING on each route has shown that those have passed, or half a
- * second.
+ * If the successor's server has another subscriber, older unnumbered publishes may still be in flight to it.
+ * So the successor subscribes only after a PING has drained each route, or after half a second.
  *
  * Every wait has a timeout, after which the held requests get an error. The leader steps down at once if a
  * member does not know this protocol, or if no member can succeed it.
  *
- * A handover is part of its host, which is a stream's or a consumer's replica, or the meta group's. The host
- * zeroes it and sets the fields up to `name`. It holds at most the bytes of HELD_HANDOVER in each direction.
- * Owner thread: the loop of the host's Raft group.
+ * A handover is embedded in its *host*: a replica of a stream, a consumer or the meta group. The host zeroes
+ * it and sets the fields up to `name`. A handover queues at most the bytes of HELD_HANDOVER in each
+ * direction. Owner thread: the loop of the host's Raft group.
  *
  * Tests: test_planned_sim, test_handover */
 #ifndef JETSTREAM_NODE_HANDOVER_H
@@ -68,7 +67,7 @@ enum handover_in {
     HANDOVER_NONE,
     HANDOVER_OFFERED,
     HANDOVER_ACCEPTED,
-    HANDOVER_STARTING, /* The successor has received GO, and the routes have no unnumbered request left. */
+    HANDOVER_STARTING, /* The old leader's GO is here, and routes have delivered the older requests. */
     HANDOVER_LISTENING,
 };
 
@@ -109,12 +108,12 @@ struct handover {
         uint64_t term;
         raft_id peer;
         bool by_operator;
-        bool has_go; /* GO has arrived, in the state HANDOVER_ACCEPTED */
+        bool has_go; /* The old leader's GO message has arrived during HANDOVER_ACCEPTED. */
         struct held_queue relayed, own;
         struct held_budget relayed_budget, own_budget;
         struct table twins;
     } in;
-    /* The subscriptions that make other servers number their requests; `subs` may be NULL. */
+    /* Subscriptions that make other servers number requests, to reveal duplicates; `subs` may be NULL. */
     struct handover_numbering {
         struct internal_sub *box;
         struct account *account;
@@ -126,7 +125,7 @@ struct handover {
 
 /* ---- messages between the members ---- */
 
-/* Subscribes to the channel in the system account. Returns false if a subject is invalid. */
+/* Subscribes to the handover's protocol messages in the system account. Returns false for a bad subject. */
 bool handover_subscribe(const struct handover *, struct internal_sub *, struct account *, struct sub **,
                         uint32_t tag);
 /* Returns the `name` of the handover that a message of the channel is for. */
@@ -180,9 +179,10 @@ static inline bool handover_delays_lead(const struct handover *h)
     return h->in.state == HANDOVER_OFFERED || h->in.state == HANDOVER_ACCEPTED;
 }
 
-/* Makes all servers number their requests to these subjects for as long as the handover needs it. Call it
- * from `changed`. `box` keeps the subscriptions' stream imports, and must outlive the handover. */
-void handover_number_requests(struct handover *, struct internal_sub *box, struct account *,
-                              const slice *subjects, size_t count);
+/* Makes all servers number their requests to these subjects while the handover lasts, so that the successor
+ * can recognize a request that reaches it twice. Call it from the `changed` callback. `box` tracks the
+ * subscriptions' stream imports, and must outlive the handover. */
+void handover_update_request_numbering(struct handover *, struct internal_sub *box, struct account *,
+                                       const slice *subjects, size_t count);
 
 #endif

@@ -1,7 +1,7 @@
 /* handover_private.h: what the files of a handover share. handover.h describes the protocol.
  *
  *   handover.c  messages and the timer    outgoing.c  the old leader    incoming.c  the successor
- *   numbering.c the numbers by which the successor recognizes twins */
+ *   numbering.c the numbers by which the successor recognizes a request that reaches it twice */
 #ifndef JETSTREAM_NODE_HANDOVER_PRIVATE_H
 #define JETSTREAM_NODE_HANDOVER_PRIVATE_H
 
@@ -30,7 +30,7 @@ struct handover_msg {
     raft_id peer;  /* the sender of a received message, or the receiver */
     uint64_t term; /* The Raft term of the old leader. */
     const struct internal_msg *request;
-    bool by_operator; /* A received offer says that an operator has requested the step-down. */
+    bool by_operator; /* In an OFFER: an administrator has requested the step-down. */
 };
 
 static inline int64_t handover_now(const struct handover *h)
@@ -51,8 +51,9 @@ void incoming_close(struct handover *);
 /* Queues a request to be served before the host's own ones. Returns false if there is no room. */
 bool incoming_add(struct handover *, const struct internal_msg *);
 
-/* Returns true once all unnumbered requests have arrived or are overdue. The caller must poll. */
-bool numbering_has_drained_older_requests(const struct handover *);
-void numbering_end(struct handover *);
+/* Returns true once the routes have delivered every request that other servers sent before they began to
+ * number them (numbering.c), or once the wait has timed out. The caller polls it. */
+bool handover_are_routes_drained(const struct handover *);
+void numbering_unsubscribe(struct handover *);
 
 #endif

@@ -303,7 +303,7 @@ bool incoming_receive(struct handover *h, const struct handover_msg *m)
         return true;
     if (m->kind == KIND_GO && h->in.state == HANDOVER_ACCEPTED)
         h->in.has_go = true;
-    if (h->in.has_go && numbering_has_drained_older_requests(h))
+    if (h->in.has_go && handover_are_routes_drained(h))
         enter(h, HANDOVER_STARTING);
     if (m->kind == KIND_END)
         enter(h, HANDOVER_NONE);
@@ -325,7 +325,7 @@ void incoming_turn(struct handover *h, const struct raft_status *s)
         reply(h, KIND_ACCEPT, HANDOVER_ACCEPTED);
     else if (h->in.state == HANDOVER_OFFERED && s->observer)
         reply(h, KIND_DECLINE, HANDOVER_NONE);
-    else if (h->in.state == HANDOVER_ACCEPTED && numbering_has_drained_older_requests(h) && h->in.has_go)
+    else if (h->in.state == HANDOVER_ACCEPTED && handover_are_routes_drained(h) && h->in.has_go)
         enter(h, HANDOVER_STARTING);
     else if (h->in.state == HANDOVER_STARTING && h->ops->serves(h->ctx))
         reply(h, KIND_LISTENING, HANDOVER_LISTENING);

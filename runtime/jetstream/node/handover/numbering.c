@@ -1,36 +1,36 @@
-/* Asks all servers to number the requests of a handover (delivery/peers.h).
+/* Subscribes to PEERS_NUMBERED (delivery/peers.h), so that all servers number their requests in a handover.
  *
- * The old leader and the successor both ask, each before the successor subscribes. A server that knows both
- * subscriptions therefore numbers its requests, however slow one of its routes is. After an allocation
- * failure the successor recognizes twins only by their contents. */
+ * The old leader and the successor each do so before the successor subscribes for requests. So any server
+ * that sends a request to both also numbers it, however slow a route is. Without numbers, the successor can
+ * detect duplicates only by their contents. */
 #include "jetstream/node/handover/handover_private.h"
 
 #include "base/must.h"
 #include "delivery/peers.h"
 #include "jetstream/node/core/shard.h"
 
-/* The successor holds the relayed requests while it waits for unnumbered ones on the routes. It stops waiting
- * long before it would have to drop one. */
+/* While unnumbered requests may still be on the routes, the successor queues those that the old leader
+ * relays. These limits end that wait long before the queue would drop a request. */
 #define ROUTE_WAIT       (HANDOVER_TIMEOUT / 4)
 #define ROUTE_WAIT_BYTES ((size_t)32 << 20)
 
-/* A service that never receives messages, because delivery skips the group PEERS_NUMBERED. Its subscriptions
- * only keep the messages from being delivered in trains. */
+/* A service that never receives messages, because delivery skips the queue group PEERS_NUMBERED. Its
+ * subscriptions only signal that requests need numbers, and keep them out of trains. */
 static const struct delivery_service numbering;
 
-void numbering_end(struct handover *h)
+void numbering_unsubscribe(struct handover *h)
 {
     js_unsubscribe(h->numbered.box, h->numbered.account, h->numbered.subs, h->numbered.count);
     free(h->numbered.subs);
     h->numbered = (struct handover_numbering){0};
 }
 
-void handover_number_requests(struct handover *h, struct internal_sub *box, struct account *a,
-                              const slice *subjects, size_t count)
+void handover_update_request_numbering(struct handover *h, struct internal_sub *box, struct account *a,
+                                       const slice *subjects, size_t count)
 {
     bool is_needed = handover_holds(h) || h->in.state >= HANDOVER_ACCEPTED;
     if (!is_needed)
-        numbering_end(h);
+        numbering_unsubscribe(h);
     if (!is_needed || count == 0 || h->numbered.subs != NULL)
         return;
     struct sub **subs = must_calloc(count, sizeof(struct sub *));
@@ -43,7 +43,7 @@ void handover_number_requests(struct handover *h, struct internal_sub *box, stru
     h->numbered.since = env_mono_ns(h->shard->loop->env);
 }
 
-bool numbering_has_drained_older_requests(const struct handover *h)
+bool handover_are_routes_drained(const struct handover *h)
 {
     return h->numbered.subs == NULL || handover_now(h) >= h->numbered.since + ROUTE_WAIT ||
            h->in.relayed.bytes >= ROUTE_WAIT_BYTES ||

@@ -37,7 +37,7 @@ struct store *dormant_take_store(struct dormant_stream *d)
     return store;
 }
 
-bool dormant_put_log(struct dormant_stream *d, slice group, struct raft_group *g)
+bool dormant_save_raft_log(struct dormant_stream *d, slice group, struct raft_group *g)
 {
     struct dormant_log *l = must_calloc(1, sizeof *l + group.len);
     if ((l->log = raft_node_copy_log(raft_group_node(g))) == NULL) {
@@ -49,7 +49,7 @@ bool dormant_put_log(struct dormant_stream *d, slice group, struct raft_group *g
     return true;
 }
 
-struct raft_log *dormant_log(const struct dormant_stream *d, slice group)
+struct raft_log *dormant_find_log(const struct dormant_stream *d, slice group)
 {
     const struct dormant_log *l = d != NULL ? names_get(&d->logs, group) : NULL;
     return l != NULL ? l->log : NULL;

@@ -21,7 +21,7 @@
  * max_buffered_msgs or max_buffered_size on, it paces the publisher. When the queue is full, it refuses the
  * message with status 429 and logs a warning. */
 
-/* [API loop] Initializes the ingress of a new stream. */
+/* [API loop] Initializes the `ingest` field of a new stream. */
 void js_ingest_init(struct hosted_stream *);
 /* [stream's loop] Subtracts a message from the queue's size. Call it once for each publish that is consumed.
  */
@@ -53,7 +53,8 @@ bool js_trace_publish(struct hosted_stream *, struct stream_publish *, struct ms
 
 /* Returns the callbacks through which the stream's engine reserves and releases bytes. */
 struct stream_quota js_quota_of(struct hosted_stream *);
-/* Returns true if the server has used its share of the quota. The next usage round wakes the stream. */
+/* Returns true if the stream must pause its writes until the next usage report interval, because this server
+ * has used up its share of the account's free storage. */
 bool js_quota_must_pause_stream(struct hosted_stream *);
 /* Adds the stream's proposed but unstored bytes to the account's usage. Call it after each turn. */
 void js_quota_update_bytes_in_flight(struct hosted_stream *);
@@ -68,7 +69,7 @@ void js_quota_set_extra(struct hosted_stream *, bool extra);
 /* Implements stream_options.overdraw. */
 bool js_quota_overdraw(void *stream, int64_t bytes);
 /* Implements stream_options.stage. */
-enum js_error js_quota_stage(void *stream, int64_t bytes);
+enum js_error js_quota_reserve_batch(void *stream, int64_t bytes);
 
 /* ==== hosted_source.c: connects the engine of a mirror or of sources (source/source.h) to the stream's
  * account.
@@ -109,8 +110,8 @@ void hosted_source_close(struct hosted_stream *);
  * on $JSC.REDRIVE.<account>.<stream> in the system account, where no client of the account can publish. Its
  * PubAck returns in the stream's own account. */
 
-/* Subscribes the stream's queue to its redriven messages with `tag` while it leads a group, and unsubscribes
- * it otherwise. Returns false if the subject is invalid. */
+/* Subscribes to the stream's redriven messages with `tag` if `leads` is set, and unsubscribes otherwise.
+ * Returns false if the subject is invalid. */
 bool hosted_redrive_listen(struct hosted_stream *, bool leads, uint32_t tag);
 /* Takes a message of that subscription. The result is that of stream_redrive. */
 bool hosted_redrive_take(struct hosted_stream *, const struct stream_message *, int64_t now);

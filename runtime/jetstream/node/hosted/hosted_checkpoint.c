@@ -94,7 +94,7 @@ static bool save(struct hosted_stream *h, enum checkpoint_file file)
     if (!files_path(path, h->dir, file_names[file]) ||
         !stream_checkpoint_write(h->engine, file, js_shard_now(h->shard), &bytes))
         return false;
-    index_seal(&h->shard->node->options.keys, &h->shard->host, &bytes);
+    index_file_encrypt(&h->shard->node->options.keys, &h->shard->host, &bytes);
     if (bytes.failed)
         warn(h, "write", path, STORE_NO_MEMORY);
     else if (bytes.len > 0 && file == CHECKPOINT_IDS)

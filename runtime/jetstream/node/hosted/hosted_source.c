@@ -39,18 +39,19 @@ struct hosted_source {
 
 /* ---- effects ---- */
 
-/* In simulations, returns whether the stream's configuration has this effect (config/effects.h). After an
- * allocation failure the sources may still use an earlier configuration. */
-static inline bool is_listed(const struct hosted_stream *h, enum effect_kind kind, slice subject)
+/* For assertions: returns whether the stream's configuration has this effect (config/effects.h). It is always
+ * true outside simulations, and after an allocation failure, when sources may use an older configuration. */
+static inline bool config_has_effect(const struct hosted_stream *h, enum effect_kind kind, slice subject)
 {
     return !h->shard->loop->env->one_thread || h->lacks_memory ||
            stream_has_effect(stream_config(h->engine), kind, subject);
 }
 
-/* A consumer delete is always allowed: the stream still sends one to an origin that an update has removed. */
+/* A consumer delete is always allowed, because it may go to an origin that an update has just removed. */
 static inline bool is_api_call_allowed_by_config(const struct hosted_stream *h, slice subject)
 {
-    return slice_starts(subject, SLICE_LIT("$JS.API.CONSUMER.")) || is_listed(h, EFFECT_CALL, subject) ||
+    return slice_starts(subject, SLICE_LIT("$JS.API.CONSUMER.")) ||
+           config_has_effect(h, EFFECT_CALL, subject) ||
            memmem(subject.ptr, subject.len, ".CONSUMER.DELETE.", sizeof ".CONSUMER.DELETE." - 1) != NULL;
 }
 
@@ -77,8 +78,9 @@ static void *subscribe(void *ctx, slice subject, uint32_t tag)
 {
     struct hosted_source *s = ctx;
     struct account *a = s->stream->account;
-    assert(targets_is_server_reply_subject(subject) || is_listed(s->stream, EFFECT_DELIVER, subject) ||
-           is_listed(s->stream, EFFECT_CAPTURE, subject));
+    assert(targets_is_server_reply_subject(subject) ||
+           config_has_effect(s->stream, EFFECT_DELIVER, subject) ||
+           config_has_effect(s->stream, EFFECT_CAPTURE, subject));
     reserve_subscription_slot(s);
     struct sub *sub = internal_sub_subscribe(&s->box, a, subject, SLICE_EMPTY, tag);
     if (sub != NULL && !internal_sub_follow(&s->box, a, sub)) {
@@ -107,7 +109,7 @@ void hosted_source_reload(struct hosted_stream *h)
     JS_ASSERT_OWNER(h->shard);
     struct hosted_source *s = h->source;
     if (s != NULL && s->engine != NULL)
-        sourcing_set_scoped_replies(s->engine, atomic_load(&h->shard->node->features).api_reply_v2);
+        sourcing_name_origin_in_replies(s->engine, atomic_load(&h->shard->node->features).api_reply_v2);
     for (size_t i = 0; s != NULL && i < s->sub_count; i++) {
         /* The source then receives nothing, and requests a new consumer. */
         if (!internal_sub_follow(&s->box, h->account, s->subs[i]))
@@ -175,11 +177,13 @@ static void direct_get(struct hosted_source *s, const struct internal_msg *l, in
         .subject = l->subject, .reply = l->reply, .hdr = l->hdr, .data = l->data};
     enum get_freshness freshness =
         service_of(s) == MIRROR_SERVES_CURRENT ? GET_CURRENT : stale_get_policy(s->stream);
-    /* If the mirror has its origin's name, the get addresses the mirror too, and sees all its messages. */
+    /* Hide the messages that the origin has removed from its front. But if the mirror has the origin's name
+     * and allow_direct, the get is meant for the mirror itself, and nothing is hidden. */
     const struct stream_config *c = stream_config(s->stream->engine);
     uint64_t first =
         c->allow_direct && slice_eq(c->name, c->mirror.name) ? 0 : sourcing_origin_first_seq(s->engine);
-    stream_direct_get_from(s->stream->engine, &m, subject.len > 0 ? &subject : NULL, freshness, first, now);
+    stream_direct_get_from_seq(s->stream->engine, &m, subject.len > 0 ? &subject : NULL, freshness, first,
+                               now);
 }
 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
@@ -236,7 +240,7 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
                                        .mirrored = buf_view(&identity),
                                        .at_once = h->just_created || stream_created(h->engine) >
                                                                          stream_wall(h->engine, now) - YOUNG,
-                                       .are_added = stream_gained_sources(h->engine),
+                                       .are_added = stream_has_gained_first_sources(h->engine),
                                        .scoped_replies = atomic_load(&h->shard->node->features).api_reply_v2,
                                        .sink = {.ctx = s,
                                                 .send = send_message,
@@ -294,7 +298,7 @@ void hosted_source_turn(struct hosted_stream *h, int64_t now)
         js_unsubscribe(&s->box, h->account, s->direct, 2);
     else if (s->direct[0] == NULL) /* The next turn repeats a failed call. */
         (void)hosted_direct_subscribe(h, &s->box, s->direct, c->mirror.name, TAG_DIRECT);
-    assert(s->direct[1] == NULL || is_listed(h, EFFECT_ANSWER, sub_subject(s->direct[1])));
+    assert(s->direct[1] == NULL || config_has_effect(h, EFFECT_ANSWER, sub_subject(s->direct[1])));
 }
 
 bool hosted_source_update(struct hosted_stream *h, int64_t now)

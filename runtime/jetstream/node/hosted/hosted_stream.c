@@ -210,7 +210,7 @@ void hosted_stream_reload(struct hosted_stream *h)
     if (h->engine != NULL) {
         stream_limit_batches(h->engine, hosted_batch_limits(h->shard->node));
         stream_limit_payload(h->engine, atomic_load(&h->shard->node->max_payload));
-        stream_set_ack_v2(h->engine, atomic_load(&h->shard->node->features).ack_v2);
+        stream_use_v2_ack_subjects(h->engine, atomic_load(&h->shard->node->features).ack_v2);
     }
     for (size_t i = 0; i < h->subs.count; i++) {
         if (h->subs.subjects[i] != NULL && !internal_sub_follow(&h->box, h->account, h->subs.subjects[i]))

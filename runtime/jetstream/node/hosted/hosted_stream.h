@@ -57,7 +57,7 @@ enum hosted_stream_state {
     HOSTED_STREAM_RELEASED, /* It has left the shard's list, and will be freed. */
 };
 
-/* The state of ingest.c. Publishers use all fields but the last three on their own loops. */
+/* The queue of publishes to the stream (ingest.c). Publishers' loops use all fields but the last two. */
 struct hosted_ingest {
     struct delivery_service service;       /* the subscriber for the stream's subjects */
     struct sub *enqueue_sub;               /* `service` queues through it; it is in no sublist */
@@ -72,7 +72,7 @@ struct hosted_ingest {
      * it applies. */
     _Atomic int64_t republish_cost, republish_cost_until;
     struct msg_trace_part *traced; /* The trace part of the message that is being published, or NULL. */
-    bool ignores_own; /* The stream's loop is publishing a message that the stream already has. */
+    bool ignores_own; /* Set while the stream publishes a message that it must not store again. */
 };
 
 /* Times the confirmation of one publish for each scan of problems (view_streams.c). */
@@ -199,7 +199,7 @@ struct hosted_stream {
     struct erasure *erasure; /* replica/erasure.h; NULL until the first erase */
     struct hosted_consumers consumers;
     struct js_snapshot *snapshots; /* the backups that are being sent */
-    struct js_lease *leases;       /* see backup/lease.h */
+    struct js_lease *leases;       /* The leases that keep the stream's messages for an account's backup. */
     struct hosted_tasks tasks;
     struct stream_control *control; /* Points into the stream's own allocation. */
 
@@ -258,8 +258,8 @@ void hosted_stream_get_as(struct hosted_stream *, const struct stream_message *,
 /* Returns the subject that follows "$JS.API.DIRECT.GET.<stream>.", or an empty slice. */
 slice hosted_direct_subject(const struct hosted_stream *, slice subject);
 
-/* Subscribes a queue to the direct gets of the stream `name`, unless it is subscribed already. Returns false
- * if a subject is invalid. */
+/* Subscribes the internal_sub to the two direct get subjects of the stream `name`, and stores the
+ * subscriptions in `subs`. Entries that are already set stay. Returns false if a subject is invalid. */
 bool hosted_direct_subscribe(struct hosted_stream *, struct internal_sub *, struct sub *subs[2], slice name,
                              uint32_t tag);
 

@@ -90,7 +90,7 @@ static void pace_for_republish(struct hosted_stream *h, struct delivery *d, size
         pacing_charge(&d->pacing, (struct pace){cost, 0}, sub_subject(d->served), count, 0);
 }
 
-static struct pace publish_rate_at_fill(int64_t fill, int64_t most_msgs, int64_t room)
+static struct pace publisher_pace_for_queue_fill(int64_t fill, int64_t most_msgs, int64_t room)
 {
     if (fill < PACED_FROM)
         return (struct pace){0, 0};
@@ -98,8 +98,8 @@ static struct pace publish_rate_at_fill(int64_t fill, int64_t most_msgs, int64_t
     return (struct pace){share_of(time, most_msgs), share_of(time * 1024, room)};
 }
 
-/* Returns the fill level of the shared queue memory, in thousandths, or 0 if `bytes` is small. */
-static int64_t shared_queue_fill(const struct hosted_stream *h, size_t bytes)
+/* Returns how full the memory for all stream queues is, in thousandths, or 0 if `bytes` < BACKLOG_MIN. */
+static int64_t permille_of_queue_memory_used(const struct hosted_stream *h, size_t bytes)
 {
     const struct memory_budget *b = budget_of(h);
     return b == NULL || bytes < BACKLOG_MIN
@@ -114,7 +114,7 @@ static void pace(struct hosted_stream *h, struct delivery *d, size_t count, size
     size_t msgs = atomic_load_explicit(&h->ingest.waiting, memory_order_relaxed),
            bytes = atomic_load_explicit(&h->ingest.waiting_bytes, memory_order_relaxed);
     int64_t room = memory_budget_share(budget_of(h), 8, (int64_t)o->max_buffered_size);
-    int64_t shared = shared_queue_fill(h, bytes);
+    int64_t shared = permille_of_queue_memory_used(h, bytes);
     if (shared <= PACED_FROM && msgs <= o->max_buffered_msgs / (FULL / PACED_FROM) &&
         (int64_t)bytes <= room / (FULL / PACED_FROM))
         return;
@@ -122,10 +122,11 @@ static void pace(struct hosted_stream *h, struct delivery *d, size_t count, size
         return;
     int64_t by_count = (int64_t)(msgs * FULL / o->max_buffered_msgs), by_size = (int64_t)bytes * FULL / room;
     int64_t fill = by_count > by_size ? by_count : by_size;
-    struct pace pace = publish_rate_at_fill(fill, (int64_t)o->max_buffered_msgs, room);
+    struct pace pace = publisher_pace_for_queue_fill(fill, (int64_t)o->max_buffered_msgs, room);
     int64_t per_kib =
-        shared > 0 ? publish_rate_at_fill(shared, 1, memory_budget_stream_queue_bytes(budget_of(h))).per_kib
-                   : 0;
+        shared > 0
+            ? publisher_pace_for_queue_fill(shared, 1, memory_budget_stream_queue_bytes(budget_of(h))).per_kib
+            : 0;
     pace.per_kib = per_kib > pace.per_kib ? per_kib : pace.per_kib;
     pacing_charge(&d->pacing, pace, sub_subject(d->served), count, size);
     d->pacing.is_urgent = fill >= URGENT_FROM || shared >= URGENT_FROM;
@@ -153,8 +154,8 @@ static bool accepts(const struct hosted_stream *h)
     return atomic_load_explicit(&h->ingest.accepts, memory_order_relaxed);
 }
 
-static bool enqueue_with_mqtt_marker_header(struct hosted_stream *h, struct delivery *d, struct origin *from,
-                                            const struct message *m)
+static bool enqueue_with_unvouched_header(struct hosted_stream *h, struct delivery *d, struct origin *from,
+                                          const struct message *m)
 {
     struct message marked = *m;
     struct message_sizes sizes;
@@ -193,7 +194,7 @@ static inline enum delivery_verdict enqueue(struct delivery_service *ingress, st
     bool too_much = bytes + size > o->max_buffered_size || pressure_on(h, bytes) == MEMORY_EXHAUSTED;
     count(h, d, 1, size);
     if (too_many || too_much ||
-        !(marks ? enqueue_with_mqtt_marker_header(h, d, from, m) : post(h, d, from, m))) {
+        !(marks ? enqueue_with_unvouched_header(h, d, from, m) : post(h, d, from, m))) {
         subtract_from_queue_size(h, size);
         refuse(h, d, m, too_many);
     }
@@ -201,10 +202,11 @@ static inline enum delivery_verdict enqueue(struct delivery_service *ingress, st
     return DELIVERY_YES;
 }
 
-/* Handles a consumer's delivery to the stream. The consumer's creator has chosen the deliver subject, so the
- * message would be stored under a subject on which its publisher never sent it. */
+/* Queues a message that a consumer delivers to the stream, without its stamp. The consumer's creator chose
+ * the subject, so the stamp would name a publisher that never sent to it. */
 static __attribute__((noinline)) enum delivery_verdict
-take_delivery(struct delivery_service *ingress, struct delivery *d, struct origin *from, struct message *m)
+enqueue_consumer_delivery(struct delivery_service *ingress, struct delivery *d, struct origin *from,
+                          struct message *m)
 {
     const struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
     struct stamped room;
@@ -212,7 +214,7 @@ take_delivery(struct delivery_service *ingress, struct delivery *d, struct origi
         return enqueue(ingress, d, from, m);
     struct message *plain = stamp_strip(m, &room);
     const enum delivery_verdict verdict = plain != NULL ? enqueue(ingress, d, from, plain) : DELIVERY_NO;
-    stamp_release(&room);
+    stamp_free_message_copy(&room);
     return verdict;
 }
 
@@ -220,11 +222,12 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
                                   struct message *m)
 {
     return m->hdr.len > 0 && slice_starts(m->reply, SLICE_LIT("$JS.ACK."))
-               ? take_delivery(ingress, d, from, m)
+               ? enqueue_consumer_delivery(ingress, d, from, m)
                : enqueue(ingress, d, from, m);
 }
 
-/* A publisher can be paused only between trains, so a train must not fill more than half of the queue. */
+/* Returns whether the stream's queue would stay below half full after the largest train. The queue needs that
+ * margin, because a publisher can be paused only between trains. */
 static bool can_accept_message_train(struct delivery_service *ingress)
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
@@ -232,7 +235,7 @@ static bool can_accept_message_train(struct delivery_service *ingress)
     return !stream_kind_is_reserved(h->kind) && accepts(h) &&
            h->ingest.waiting + TRAIN_MESSAGES_MAX < o->max_buffered_msgs / 2 &&
            h->ingest.waiting_bytes + TRAIN_BYTES_MAX < o->max_buffered_size / 2 &&
-           shared_queue_fill(h, h->ingest.waiting_bytes) < FULL / 2;
+           permille_of_queue_memory_used(h, h->ingest.waiting_bytes) < FULL / 2;
 }
 
 static void ingest_message_train(struct delivery_service *ingress, struct delivery *d, struct origin *from,
@@ -245,7 +248,7 @@ static void ingest_message_train(struct delivery_service *ingress, struct delive
     count(h, d, train.count, size);
     for (size_t i = internal_sub_ops.take_train(d, from, h->ingest.enqueue_sub, train); i < train.count;
          i++) {
-        const struct message m = message_of_train(train, i);
+        const struct message m = message_train_at(train, i);
         subtract_from_queue_size(h, size_of(&m));
         refuse(h, d, &m, false);
     }
@@ -286,7 +289,7 @@ void js_trace_report(struct hosted_stream *h, struct delivery *d, struct msg_tra
     codec_json_put_string(&w, "stream", slice_str(h->name));
     if (event->subject.len > 0)
         codec_json_put_string(&w, "subject", event->subject);
-    if (msg_trace_part_is_detailed(part)) /* A Go server's trace does not check the limits. */
+    if (msg_trace_part_is_detailed(part)) /* Tell `midge trace` that the limits were checked. */
         codec_json_put_bool(&w, "midge_checked", true);
     if (event->no_interest)
         codec_json_put_bool(&w, "nointerest", true);

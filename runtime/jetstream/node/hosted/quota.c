@@ -101,8 +101,8 @@ static inline void count_on_server(struct hosted_stream *h, int64_t bytes)
         memory_budget_follow(n->options.env->memory, MEMORY_STREAMS, before, before + bytes);
 }
 
-/* Reports the stream's size at once after a large change, instead of in the next round of reports. */
-static void report_size(struct hosted_stream *h)
+/* Reports the stream's size at once after a large change, instead of waiting for the next usage report. */
+static void report_large_size_change(struct hosted_stream *h)
 {
     const int64_t limit = atomic_load_explicit(&h->js_account->usage.least_limit, memory_order_relaxed);
     if (limit == 0 || !h->shard->node->options.clustering.on ||
@@ -122,16 +122,16 @@ static void changed(void *ctx, int64_t bytes)
     if (!h->quota.is_extra)
         account_usage_add(&h->js_account->usage, follow_tier(h), stream_config(h->engine)->storage, bytes);
     count_on_server(h, bytes);
-    report_size(h);
+    report_large_size_change(h);
 }
 
-static int64_t max_growth_of(const struct hosted_stream *h)
+static int64_t room_below_max_bytes(const struct hosted_stream *h)
 {
     const struct stream_config *c = stream_config(h->engine);
     return c->max_bytes <= 0 ? INT64_MAX : c->max_bytes > h->quota.bytes ? c->max_bytes - h->quota.bytes : 0;
 }
 
-static void set_in_flight(struct hosted_stream *h, int64_t bytes)
+static void set_in_flight_quota_bytes(struct hosted_stream *h, int64_t bytes)
 {
     if (bytes != h->quota.in_flight)
         atomic_fetch_add(&h->js_account->usage.in_flight[stream_config(h->engine)->storage],
@@ -146,15 +146,15 @@ void js_quota_update_bytes_in_flight(struct hosted_stream *h)
         return;
     const int64_t bytes =
         hosted_stream_is_open(h) && hosted_stream_leads(h) ? (int64_t)stream_bytes_in_flight(h->engine) : 0;
-    set_in_flight(h, (bytes < max_growth_of(h) ? bytes : max_growth_of(h)) *
-                         usage_tier(stream_config(h->engine)->num_replicas));
+    set_in_flight_quota_bytes(h, (bytes < room_below_max_bytes(h) ? bytes : room_below_max_bytes(h)) *
+                                     usage_tier(stream_config(h->engine)->num_replicas));
 }
 
 bool js_quota_must_pause_stream(struct hosted_stream *h)
 {
     struct account_usage *u = &h->js_account->usage;
     if (atomic_load_explicit(&u->writers, memory_order_relaxed) == 0 || !hosted_stream_leads(h) ||
-        stream_traits(h->engine)->has_own_quota || max_growth_of(h) == 0)
+        stream_traits(h->engine)->has_own_quota || room_below_max_bytes(h) == 0)
         return false;
     js_quota_update_bytes_in_flight(h);
     const bool is_alone =
@@ -216,9 +216,10 @@ bool js_quota_overdraw(void *stream, int64_t bytes)
     return fits;
 }
 
-/* The memory check counts staged bytes three times, because a commit copies its batch twice. If the stream
- * discards old messages, open batches up to max_bytes count only by the growth that they will cause. */
-enum js_error js_quota_stage(void *stream, int64_t bytes)
+/* Reserves room for an atomic batch. The memory check triples its bytes, because a commit makes two copies.
+ * The account needs no room for bytes that max_bytes will discard at the commit, unless the stream and the
+ * batch together reach twice max_bytes. */
+enum js_error js_quota_reserve_batch(void *stream, int64_t bytes)
 {
     struct hosted_stream *h = stream;
     struct memory_budget *budget = h->shard->node->options.env->memory;
@@ -254,7 +255,7 @@ void js_quota_count(struct hosted_stream *h, bool on)
 {
     JS_ASSERT_OWNER(h->shard);
     if (!on) {
-        set_in_flight(h, 0);
+        set_in_flight_quota_bytes(h, 0);
         changed(h, -h->quota.bytes);
         return;
     }

@@ -32,9 +32,9 @@ struct js_loader {
     bool unreadable;
     /* An allocation for the stream or one of its consumers has failed, so the load is retried. */
     bool no_memory;
-    /* The name of the stream's missing consumer, "*" for several, or empty. */
+    /* The name of a consumer of this stream whose directory is gone, "*" for several, or empty. */
     char missing[JS_NAME_MAX + 1];
-    struct catalog_stream *stream;     /* the stream whose missing consumers are being added */
+    struct catalog_stream *stream;     /* the stream that add_missing_consumer adds to */
     char unsupported[JS_NAME_MAX + 1]; /* The name of a consumer that this release cannot run, or empty. */
 };
 
@@ -51,7 +51,7 @@ struct recovery {
     struct js_node *node;
     struct js_account *account;
     char name[JS_NAME_MAX + 1];
-    char missing[JS_NAME_MAX + 1]; /* the stream's missing consumer, "*" for several, or empty */
+    char missing[JS_NAME_MAX + 1]; /* a consumer whose directory is gone, "*" for several, or empty */
     bool complete;                 /* all its consumers could be read */
     bool unreadable, failed;
     int64_t begun;
@@ -67,7 +67,7 @@ static struct js_unrecovered *mark_unrecovered(struct js_account *a, const char 
     memcpy(l->name, name, len);
     DLIST_PUSH(&a->unrecovered, l, next, link);
     table_put(&a->unrecovered_by_name, &l->item, slice_str(l->name));
-    catalog_adjust_unrecovered_streams(a->node->meta, true);
+    catalog_adjust_unopened_count(a->node->meta, true);
     return l;
 }
 
@@ -98,7 +98,7 @@ void js_load_mark_recovered(struct js_account *a, slice name)
     for (struct js_unrecovered *l; (l = name.len > 0 ? find_unrecovered(a, name) : a->unrecovered) != NULL;) {
         DLIST_UNLINK(l, next, link);
         table_drop(&a->unrecovered_by_name, &l->item);
-        catalog_adjust_unrecovered_streams(a->node->meta, false);
+        catalog_adjust_unopened_count(a->node->meta, false);
         free(l);
     }
 }
@@ -226,7 +226,8 @@ static bool catalog_stored_consumer(struct catalog_stream *m, const struct found
 {
     struct consumer_config known;
     if (consumer_config_copy(&known, &c->config) &&
-        catalog_consumer_load(m, c->name, &known, c->created, c->offline[0] != 0 ? c->offline : NULL) != NULL)
+        catalog_insert_consumer(m, c->name, &known, c->created, c->offline[0] != 0 ? c->offline : NULL) !=
+            NULL)
         return true;
     consumer_config_free(&known);
     return false;
@@ -262,7 +263,7 @@ static bool catalog_restored_consumer(struct catalog_stream *m, struct found_con
     struct js_failure f = {0};
     bool ok = (slice_eq(c->name, dir_name) && dir_name.len <= sizeof c->own_name) ||
               js_fail(&f, JS_ERR_CONSUMER_DURABLE_NAME_NOT_MATCH_SUBJECT);
-    if (ok && c->offline[0] != 0) /* It must not run without the settings unknown to this release. */
+    if (ok && c->offline[0] != 0) /* The consumer has settings that this release does not know. */
         ok = js_fail_text(&f, JS_ERR_CONSUMER_OFFLINE_REASON, "%s", c->offline);
     fit_replicas(&c->config, &m->config);
     detach_mirror_or_source(&c->config);
@@ -285,14 +286,14 @@ static bool catalog_restored_consumer(struct catalog_stream *m, struct found_con
     return true;
 }
 
-/* Lists a consumer whose configuration is unknown as offline, so that no client takes it for deleted. */
+/* Adds a consumer with an unknown configuration as offline, so that clients do not think it deleted. */
 static void add_offline_consumer_to_catalog(struct js_loader *l, struct catalog_stream *m, slice name,
                                             const char *why)
 {
     const struct consumer_config named = {.name = name, .durable_name = name};
     struct consumer_config config;
     if (consumer_config_copy(&config, &named) &&
-        catalog_consumer_load(m, name, &config, m->created, why) != NULL)
+        catalog_insert_consumer(m, name, &config, m->created, why) != NULL)
         return;
     consumer_config_free(&config);
     l->no_memory = true;
@@ -444,7 +445,7 @@ static void remove_if_empty(struct js_account *a, const char *name, const char *
         js_load_mark_recovered(a, slice_str(name));
 }
 
-/* The consumer's directory is gone. It stays offline, so that no client recreates it and starts over. */
+/* Adds a consumer whose directory is gone as offline, so that no client recreates it and starts over. */
 static void add_missing_consumer(void *loader, slice name)
 {
     struct js_loader *l = loader;
@@ -459,7 +460,7 @@ static void add_missing_consumer(void *loader, slice name)
     add_offline_consumer_to_catalog(l, l->stream, name, JS_STREAM_MISSING_TEXT);
 }
 
-/* Moves the consumers kept in memory (dormant.h) to the list and into the catalog, and returns the list. */
+/* Moves a dormant stream's consumers (dormant.h) into `all` and the catalog. Returns the new list. */
 static struct found_consumer *add_dormant_consumers(struct js_loader *l, struct catalog_stream *m,
                                                     struct found_consumer *all)
 {
@@ -476,8 +477,8 @@ static struct found_consumer *add_dormant_consumers(struct js_loader *l, struct 
 static void load_dormant_streams(struct js_loader *l)
 {
     struct js_account *a = l->account;
-    struct catalog_account *shown = catalog_account(l->node->meta, a->account->name);
-    for (size_t i = a->dormant.count; i-- > 0;) { /* Opening a stream removes its record. */
+    struct catalog_account *shown = catalog_find_account(l->node->meta, a->account->name);
+    for (size_t i = a->dormant.count; i-- > 0;) { /* Opening a stream removes it from a->dormant. */
         const struct dormant_stream *d = a->dormant.items[i].value;
         struct stream_config config;
         if (d->store == NULL || catalog_stream(shown, d->config.name) != NULL)
@@ -515,7 +516,7 @@ static void read_stream(struct js_loader *l, const char *name)
         remove_if_empty(l->account, name, dir);
         return;
     }
-    struct catalog_stream *m = catalog_stream_load(catalog_account(n->meta, l->account->account->name),
+    struct catalog_stream *m = catalog_stream_load(catalog_find_account(n->meta, l->account->account->name),
                                                    &config, created, offline[0] != 0 ? offline : NULL);
     if (m == NULL) {
         log_err(n->options.log, "out of memory for the stream in \"%s\"", dir);
@@ -539,7 +540,7 @@ static void read_stream(struct js_loader *l, const char *name)
     }
     l->stream = m;
     l->missing[0] = '\0';
-    known_consumers_each_missing(&n->root,
+    known_consumers_list_missing(&n->root,
                                  &(struct asset_name){l->account->account->name, m->name, SLICE_EMPTY},
                                  m->created, add_missing_consumer, l);
     recovery(l, m, add_dormant_consumers(l, m, consumers));
@@ -628,7 +629,7 @@ static void remove_hidden(const struct js_account *a, const char *name)
 {
     char dir[DISK_PATH_MAX];
     if (stream_dir(a, name, dir))
-        /* Leftover files only take room. */
+        /* A failure only wastes disk space. */
         (void)files_remove_tree(a->node->options.env->disk, dir);
 }
 
@@ -674,7 +675,7 @@ static void remove_leftovers(const struct js_account *a)
     const struct js_node *n = a->node;
     root_clean_staging(&n->root);
     if (root_path(&n->root, dir, "%.*s/__snapshots__", LOG_SLICE(a->account->name)))
-        (void)files_remove_tree(n->options.env->disk, dir); /* Leftover files only take room. */
+        (void)files_remove_tree(n->options.env->disk, dir); /* A failure only wastes disk space. */
 }
 
 /* Counts as unrecovered the streams that the journal could not create, which have no directory to list. */

@@ -141,9 +141,9 @@ void js_retry_load(struct js_account *, slice stream);
 /* Schedules the retry of a failed JS_WANT_REMOVED, and takes over that goal's hold on the stream's
  * backlog. */
 void js_retry_removal(const struct js_goal *);
-/* Returns true and takes over the task if `rc` says that a delete lacked descriptors. Some files may be gone,
- * so an error reply would mislead. The client gets its reply when a retry succeeds. */
-bool js_retry_queue_failed_delete(struct js_account *, struct js_task *, enum store_rc rc);
+/* If `rc` says that a delete ran out of file descriptors, takes over the task and returns true. An error
+ * reply would mislead, as some files may be gone. The client gets its reply when a retry succeeds. */
+bool js_retry_delete_if_out_of_fds(struct js_account *, struct js_task *, enum store_rc rc);
 /* Call it before an asset is created. Returns false if the files of a deleted one are still in its place. */
 bool js_retry_free_name(struct js_account *, slice stream, slice consumer);
 void js_retries_stop(struct js_node *);

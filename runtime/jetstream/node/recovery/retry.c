@@ -57,8 +57,8 @@ static bool remove_again(const struct js_retry *r, bool unopened)
     return true;
 }
 
-static bool is_retry_of_asset_removal(const struct js_retry *r, const struct js_account *a, slice stream,
-                                      slice consumer)
+static bool is_removal_retry_for(const struct js_retry *r, const struct js_account *a, slice stream,
+                                 slice consumer)
 {
     return r->removes && r->account == a && slice_eq(r->name.stream, stream) &&
            slice_eq(r->name.consumer, consumer);
@@ -74,7 +74,7 @@ static void finish(struct js_retry *r)
 bool js_retry_free_name(struct js_account *a, slice stream, slice consumer)
 {
     for (struct js_retry **at = &a->node->retries.first, *r; (r = *at) != NULL;) {
-        if (!is_retry_of_asset_removal(r, a, stream, consumer)) {
+        if (!is_removal_retry_for(r, a, stream, consumer)) {
             at = &r->next;
             continue;
         }
@@ -150,12 +150,12 @@ void js_retry_removal(const struct js_goal *g)
     r->serial = has_stream ? s->serial : 0;
 }
 
-bool js_retry_queue_failed_delete(struct js_account *a, struct js_task *t, enum store_rc rc)
+bool js_retry_delete_if_out_of_fds(struct js_account *a, struct js_task *t, enum store_rc rc)
 {
     if (!storage_lacks_descriptors(files_errno(rc)))
         return false;
     struct js_retry *r = a->node->retries.first;
-    while (r != NULL && (r->client != NULL || !is_retry_of_asset_removal(r, a, t->stream, t->consumer)))
+    while (r != NULL && (r->client != NULL || !is_removal_retry_for(r, a, t->stream, t->consumer)))
         r = r->next;
     if (r == NULL && t->consumer.len == 0)
         r = add(a, t->stream, SLICE_EMPTY);
@@ -172,6 +172,6 @@ void js_retries_stop(struct js_node *n)
     for (struct js_retry *r; (r = n->retries.first) != NULL; free(r)) {
         n->retries.first = r->next;
         if (r->client != NULL)
-            js_waiter_free(r->client); /* The API frees the task when it ends. */
+            js_waiter_free(r->client); /* The API frees the waiter's task when it stops. */
     }
 }

@@ -12,26 +12,26 @@
 #define RETRY_NS (NS_PER_SECOND / 2)
 /* How long the reply waits for other replicas. Client libraries wait five seconds for it. */
 #define PATIENCE_NS (3 * NS_PER_SECOND)
-/* A member that has been silent for longer has missed a heartbeat, and counts as stopped. */
+/* A member that is silent for longer than this has missed a heartbeat, and counts as stopped. */
 #define SILENCE_NS (3 * NS_PER_SECOND / 2)
 
 enum step {
     STEP_IDLE,
     /* The leader waits until its followers have the erase entry, before it compacts the log. */
     STEP_REPLICATE,
-    STEP_COMPACT,       /* The first snapshot covers the erase, and ends the log's last block. */
-    STEP_COMPACT_BLOCK, /* The second snapshot covers the rest of the log's last block. */
+    STEP_COMPACT,       /* A first snapshot covers the erase entry, and closes the log's last block. */
+    STEP_COMPACT_BLOCK, /* A second snapshot covers the block's later entries, which deletes the block. */
     STEP_JOURNAL,
 };
 
-/* The erases so far: their number, and the log index of the last one, or 0 without a Raft log. */
+/* A count of erases, and the log index of the last one, or 0 without a Raft log. */
 struct erases {
     uint64_t count, index;
 };
 
 struct erasure {
     struct erases wanted, running, done;
-    uint64_t forgotten; /* The log index up to which this server has proposed to forget the erases. */
+    uint64_t forgotten; /* The leader has proposed to drop the records of erases up to this log index. */
     enum step step;
     uint64_t
         goal; /* the log index that a snapshot must cover, or the ticket of storage_drop_journal_segments */
@@ -50,7 +50,7 @@ static struct raft_group *group_of(const struct hosted_stream *h)
     return h->replica != NULL ? h->replica->member.group : NULL;
 }
 
-static bool is_on_disk(const struct hosted_stream *h)
+static bool is_file_stream(const struct hosted_stream *h)
 {
     return stream_config(h->engine)->storage == STORE_FILE;
 }
@@ -91,15 +91,15 @@ static bool is_erase_waiting_for_follower(const struct hosted_stream *h, uint64_
     return false;
 }
 
-/* Followers report only to the leader that proposed the erase, so a former leader cannot confirm it. */
+/* A former leader always gets true, because followers report their erases only to the current leader. */
 static bool erase_is_unconfirmed(const struct hosted_stream *h, uint64_t index)
 {
     return group_of(h) != NULL &&
            (!replica_is_leader(h->replica) || is_erase_waiting_for_follower(h, index, true));
 }
 
-/* Drops from future snapshots the erases that every peer has reported, including the peers that are stopped
- * or still being added. */
+/* Once every peer has reported that it has erased a message, drops the record of that erase, so that later
+ * snapshots omit it. Stopped peers and peers that are still being added must report too. */
 static void forget_confirmed_erases(struct hosted_stream *h)
 {
     struct erasure *e = h->erasure;
@@ -114,8 +114,8 @@ static void forget_confirmed_erases(struct hosted_stream *h)
         if (!never_reports && last_erase_reported_by(e, p.id) < through)
             through = last_erase_reported_by(e, p.id);
     }
-    /* After a failure the erases stay in snapshots until the next erase. */
-    if (through > e->forgotten && stream_group_forget_erases(h->replica->engine, through))
+    /* If the proposal fails, snapshots keep listing these erases until the next erase retries it. */
+    if (through > e->forgotten && stream_group_drop_erase_records(h->replica->engine, through))
         e->forgotten = through;
 }
 
@@ -150,7 +150,7 @@ void erasure_on_report(struct hosted_stream *h, slice report)
 
 /* ---- rounds ---- */
 
-static void begin_erase_cleanup_step(struct erasure *e, enum step step, uint64_t goal)
+static void begin_erase_step(struct erasure *e, enum step step, uint64_t goal)
 {
     e->step = step;
     e->goal = goal;
@@ -164,7 +164,7 @@ static bool ensure_log_compacted(struct hosted_stream *h, int64_t now)
     if (group_of(h) == NULL || js_group_state(group_of(h)).snapshot_index >= e->goal)
         return true;
     const struct raft_status s = js_group_state(group_of(h));
-    e->goal = e->goal < s.pindex ? e->goal : s.pindex; /* A new leader may have cut the log. */
+    e->goal = e->goal < s.pindex ? e->goal : s.pindex; /* A new leader may have truncated the log. */
     if (now >= e->next_snapshot && s.applied >= e->goal) {
         e->next_snapshot = now + RETRY_NS;
         stream_group_compact_now(h->replica->engine);
@@ -175,7 +175,7 @@ static bool ensure_log_compacted(struct hosted_stream *h, int64_t now)
 
 /* Takes the erase's next step if it is due, and returns whether it did. An encrypted stream has no plaintext
  * in its log or journal, so those need no cleaning. */
-static bool advance(struct hosted_stream *h, int64_t now)
+static bool try_next_erase_step(struct hosted_stream *h, int64_t now)
 {
     struct erasure *e = h->erasure;
     struct storage *storage = h->shard->node->writer.storage;
@@ -186,26 +186,25 @@ static bool advance(struct hosted_stream *h, int64_t now)
             return false;
         e->running = e->wanted;
         e->began = now;
-        begin_erase_cleanup_step(e, is_plain ? STEP_REPLICATE : STEP_JOURNAL, 0);
+        begin_erase_step(e, is_plain ? STEP_REPLICATE : STEP_JOURNAL, 0);
         return true;
     case STEP_REPLICATE:
         if (now - e->began < SILENCE_NS && is_erase_waiting_for_follower(h, e->running.index, false))
             return false;
-        begin_erase_cleanup_step(e, STEP_COMPACT, e->running.index);
+        begin_erase_step(e, STEP_COMPACT, e->running.index);
         return true;
     case STEP_COMPACT:
         if (!ensure_log_compacted(h, now))
             return false;
-        begin_erase_cleanup_step(e, STEP_COMPACT_BLOCK,
-                                 group_of(h) != NULL ? js_group_state(group_of(h)).pindex : 0);
+        begin_erase_step(e, STEP_COMPACT_BLOCK, group_of(h) != NULL ? js_group_state(group_of(h)).pindex : 0);
         return true;
     case STEP_COMPACT_BLOCK:
         if (!ensure_log_compacted(h, now))
             return false;
-        begin_erase_cleanup_step(e, STEP_JOURNAL, storage_drop_journal_segments(storage));
+        begin_erase_step(e, STEP_JOURNAL, storage_drop_journal_segments(storage));
         return true;
     case STEP_JOURNAL:
-        if (!storage_segments_are_dropped(storage, e->goal))
+        if (!storage_is_journal_drop_done(storage, e->goal))
             return false;
         e->done = e->running;
         e->step = STEP_IDLE;
@@ -231,7 +230,7 @@ static void on_timer(void *stream)
     struct hosted_stream *h = stream;
     struct erasure *e = h->erasure;
     const int64_t now = js_shard_now(h->shard);
-    while (advance(h, now))
+    while (try_next_erase_step(h, now))
         continue;
     for (const struct js_waiter *w; (w = e->clients.first) != NULL;) {
         if (w->erase.count > e->done.count)
@@ -250,14 +249,14 @@ static void on_timer(void *stream)
 
 static uint64_t last_erase_in_log(const struct hosted_stream *h)
 {
-    return h->replica != NULL ? stream_group_last_erase(h->replica->engine) : 0;
+    return h->replica != NULL ? stream_group_last_erase_index(h->replica->engine) : 0;
 }
 
 static void schedule_log_and_journal_cleanup(struct hosted_stream *h)
 {
     struct erasure *e = h->erasure;
     e->wanted = (struct erases){e->wanted.count + 1, last_erase_in_log(h)};
-    if (stream_config(h->engine)->allow_msg_schedules) { /* sched.db has the subjects of the schedules. */
+    if (stream_config(h->engine)->allow_msg_schedules) { /* Rewrite sched.db, which may hold the subject. */
         h->checkpoint.due = 0;
         hosted_stream_wake(h);
     }
@@ -266,7 +265,7 @@ static void schedule_log_and_journal_cleanup(struct hosted_stream *h)
 
 void erasure_check_log_for_new_erases(struct hosted_stream *h)
 {
-    if (last_erase_in_log(h) != (h->erasure != NULL ? h->erasure->wanted.index : 0) && is_on_disk(h)) {
+    if (last_erase_in_log(h) != (h->erasure != NULL ? h->erasure->wanted.index : 0) && is_file_stream(h)) {
         get_or_create_erasure_state(h);
         schedule_log_and_journal_cleanup(h);
     }
@@ -275,7 +274,7 @@ void erasure_check_log_for_new_erases(struct hosted_stream *h)
 void erasure_hold_reply(struct hosted_stream *h, struct js_waiter *w)
 {
     JS_ASSERT_OWNER(h->shard);
-    if (!is_on_disk(h)) {
+    if (!is_file_stream(h)) {
         js_waiter_return(w);
     } else {
         get_or_create_erasure_state(h);
@@ -287,7 +286,7 @@ void erasure_hold_reply(struct hosted_stream *h, struct js_waiter *w)
     }
 }
 
-void erasure_close(struct hosted_stream *h)
+void erasure_free_stream_state(struct hosted_stream *h)
 {
     struct erasure *e = h->erasure;
     if (e == NULL)

@@ -1,7 +1,7 @@
 /* erasure.h: delays the reply to an erase until the message's bytes have left the disks.
  *
  * The store overwrites the record itself. The Raft log and the journal have copies, which a *round* removes:
- * it compacts the log, and then drops the journal segments. All erases that precede a round share it.
+ * it compacts the log, and then drops the journal segments. One round covers all erases made before it.
  *
  * Each replica runs its own rounds. A follower reports the log index of its last erase to the leader, on the
  * subject of ReadIndex requests: its ID and the index, eight bytes each. The leader replies to the client
@@ -19,13 +19,13 @@
 
 enum { ERASURE_REPORT_LEN = 16 };
 
-/* Takes the waiter of an erase that has just succeeded, and returns it to the API loop later. */
+/* Takes over the waiter of a successful erase, and returns it to the API loop when the reply is due. */
 void erasure_hold_reply(struct hosted_stream *, struct js_waiter *);
-/* Purges the log and the journal after each new erase. Call it after each turn of the replica's group. */
+/* Starts to clean the log and the journal if there is a new erase. Call it after each turn of the group. */
 void erasure_check_log_for_new_erases(struct hosted_stream *);
-/* Records a follower's report, which has ERASURE_REPORT_LEN bytes. */
+/* Records up to which log index a follower has done its erases. `report` has ERASURE_REPORT_LEN bytes. */
 void erasure_on_report(struct hosted_stream *, slice report);
 /* Abandons the unfinished erases of a stream that closes. Its waiting clients get no reply. */
-void erasure_close(struct hosted_stream *);
+void erasure_free_stream_state(struct hosted_stream *);
 
 #endif

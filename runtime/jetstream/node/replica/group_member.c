@@ -153,7 +153,7 @@ void group_member_allow_late_commit_notice(struct group_member *m, bool on)
 int group_member_join(struct group_member *m, const struct raft_upper *upper)
 {
     m->config.upper = upper;
-    m->config.former_log = dormant_log(m->stream->dormant, m->config.name);
+    m->config.former_log = dormant_find_log(m->stream->dormant, m->config.name);
     int rc = js_group_open(m->node->cluster, m->stream->shard->loop->index, &m->config, &m->group);
     m->config.former_log = NULL;
     if (rc == 0)

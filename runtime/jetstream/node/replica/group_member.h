@@ -87,8 +87,8 @@ void group_member_check_peers(const struct group_member *);
  * docs/durability.md lists. The stream must be open. */
 void group_member_follow_replica_ack(struct group_member *, bool always_synced);
 
-/* Sets whether the group's leader may delay announcing commits. It never does if a member is a Go server,
- * which serves gets without checking with the leader. */
+/* Sets whether the leader may delay its commit notices to followers. It never delays them if a member is a Go
+ * server, because a Go follower serves gets without checking with the leader. */
 void group_member_allow_late_commit_notice(struct group_member *, bool on);
 
 /* For a leader: returns whether that peer cannot serve and is still being sent entries or messages. Such a
@@ -141,7 +141,7 @@ void group_member_step_down(void *);
  * waiters. */
 
 /* Checks that this member still leads, and calls the waiter exactly once, perhaps before returning. The
- * member must have joined its group. Without a stream, that is the meta group. */
+ * member must have joined its group. A member without a stream stands for the meta group. */
 void leader_check_wait(struct group_member *, struct leader_waiter *);
 /* Calls all waiters and frees the member's check, if it has one. */
 void leader_check_close(struct group_member *);

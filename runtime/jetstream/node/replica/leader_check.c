@@ -56,7 +56,7 @@ static bool decide(struct leader_check *c)
     const struct js_cluster *cluster = c->shard->node->cluster;
     /* A leader needs no other callback. */
     const struct read_link link = {.ctx = c, .request_terms = send_probe};
-    if (c->member->stream == NULL) /* A member that joins another cluster replaces its meta group. */
+    if (c->member->stream == NULL) /* Look the meta group up again: joining another cluster replaces it. */
         c->member->group = js_cluster_meta(cluster);
     const struct raft_status s =
         c->member->group != NULL ? js_group_state(c->member->group) : (struct raft_status){};

@@ -336,7 +336,7 @@ void replica_apply_reloaded_features(struct replica *r)
 {
     const struct js_features now = atomic_load(&r->member.node->features);
     if (r->engine != NULL)
-        stream_group_set_formats(r->engine, now.snapshots_sources, now.no_ranges);
+        stream_group_set_log_formats(r->engine, now.snapshots_sources, now.no_ranges);
 }
 
 bool replica_is_broken(const struct replica *r)

@@ -4,7 +4,7 @@
  * Only the leader subscribes to the stream's subjects, but any replica serves direct gets. The stream owns
  * its replica. A function that takes a stream requires it to have one, unless its comment says otherwise.
  *
- * Whether it leads is the role of its group (group_log/role.h).
+ * The group's role (group_log/role.h) says whether the replica leads.
  *
  *   replica.c           lifecycle and turns          replica_reads.c     linearizable reads
  *   replica_lead.c      changes of leader            replica_requests.c  purges, deletes and reads

@@ -63,8 +63,8 @@ bool replica_may_lead(void *ctx)
            !lacks_backup(ctx) && !replica_awaits_founder(ctx);
 }
 
-/* Records that a leader has served the stream. If that leader is another server, the stream exists
- * independently of this server's backup, so it must not go offline as an interrupted restore. */
+/* Records that the stream has had a leader. If that is another server, this replica can get the messages from
+ * it, so an interrupted restore on this server no longer takes the stream offline. */
 void replica_note_served(struct replica *r)
 {
     r->founder = 0;

@@ -48,8 +48,8 @@ void term_probe_close(struct term_probe *);
  * A Go leader does not subscribe there, and is queried on $JSC.SI.<account>.<stream> instead.
  *
  * Without a leader, a direct get is refused after two seconds, and requests to consumers wait. With
- * JS_STALE_ALL the get is answered with the header Midge-Stale, and those requests wait only while a quorum
- * is online. */
+ * JS_STALE_ALL the get is answered with the header Midge-Stale, and requests to consumers wait only while a
+ * quorum is online. */
 
 #define READS_INBOX 64
 /* The first tags of the internal subscriptions for reads. */
@@ -77,9 +77,9 @@ struct replica_reads {
     /* Asks the group's members for their Raft terms. The replies go to `point`. */
     struct term_probe terms;
     char inbox[8]; /* the random token in the subject of `answers` */
-    /* A leader announces each commit at once until this time, because a follower has asked for its index. */
+    /* Until this time the leader announces each commit at once, because a follower requested a read index. */
     int64_t prompt_until;
-    struct { /* When a follower last requested prompt commits for its consumers. */
+    struct { /* The state when this follower last asked the leader to announce commits at once. */
         int64_t at;
         uint64_t term, commit;
     } prompted;

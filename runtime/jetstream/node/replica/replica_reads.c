@@ -77,9 +77,9 @@ static void send_system(struct replica_reads *r, slice subject, slice reply, sli
     js_shard_send(r->stream->shard, r->system, &out);
 }
 
-/* Writes the reply subject of a query. Returns false if a subject is invalid; the engine then repeats the
- * query. */
-static bool open_inbox(struct replica_reads *r, uint32_t number, char reply[READS_INBOX])
+/* Subscribes to the replies if necessary, and writes the reply subject for request `number`. Returns false if
+ * a subject is invalid; read_index.h then repeats the request. */
+static bool prepare_reply_subject(struct replica_reads *r, uint32_t number, char reply[READS_INBOX])
 {
     if (r->answers == NULL)
         js_shard_token(r->stream->shard, r->inbox, sizeof r->inbox);
@@ -97,13 +97,14 @@ static void send_read_index_request(struct replica_reads *r, slice reply)
 static void request_index(void *ctx, uint32_t number)
 {
     char reply[READS_INBOX];
-    if (open_inbox(ctx, number, reply))
+    if (prepare_reply_subject(ctx, number, reply))
         send_read_index_request(ctx, slice_str(reply));
 }
 
-/* A consumer that delivers from a follower waits for each commit. While entries arrive, the follower
- * therefore repeats a request for the read index, without a reply subject. */
-static void request_immediate_commit_notices(struct replica_reads *r, int64_t now)
+/* A consumer on a follower must learn of each commit at once. So while entries arrive, the follower keeps
+ * requesting the read index, without a reply subject, which makes the leader announce commits (PROMPT_FOR).
+ */
+static void ask_leader_to_announce_commits(struct replica_reads *r, int64_t now)
 {
     const struct raft_status s = js_group_state(r->member->group);
     if (r->name[0] == 0 || s.leader == 0 ||
@@ -119,7 +120,7 @@ static void request_sequences(void *ctx, uint32_t number)
     struct replica_reads *r = ctx;
     char reply[READS_INBOX];
     SCOPED_OUT subject = js_account_subject("$JSC.SI.", r->stream->account->name, slice_str(r->stream->name));
-    if (open_inbox(r, number, reply))
+    if (prepare_reply_subject(r, number, reply))
         send_system(r, codec_out_slice(&subject), slice_str(reply), SLICE_LIT("{\"state\":true}"));
 }
 
@@ -316,7 +317,7 @@ void reads_turn(struct replica_reads *r, int64_t now)
 {
     group_member_allow_late_commit_notice(r->member, r->leader_sub != NULL && now >= r->prompt_until);
     if (r->leader_sub == NULL && r->stream->consumers.hosted.count > 0)
-        request_immediate_commit_notices(r, now);
+        ask_leader_to_announce_commits(r, now);
     while (r->held.count > 0 && (r->due || may_answer(r, now))) {
         answer_some(r, &r->asked, GETS_PER_TURN, now);
         r->due = r->asked.first != NULL;

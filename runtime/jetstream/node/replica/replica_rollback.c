@@ -25,10 +25,11 @@ void replica_check_epochs(void *ctx)
     struct replica *r = ctx;
     const struct stream_epoch applied = {.term = r->noted.term, .index = r->noted.index};
     const struct stream_epochs *all = stream_epochs(r->member.stream->engine);
-    /* The last entry may be uncommitted, with a term that the new history has skipped (raft/rollback.c). */
+    /* `applied.term` is that of this log's last entry, which may be uncommitted. The leader's log may lack
+     * that term altogether (raft/rollback.c), and only epochs_find_divergence handles that case. */
     if (js_group_state(r->member.group).role != RAFT_LEADER &&
         (is_in_lost_history(r, r->opened, epochs_after(all, r->opened.term)) ||
-         is_in_lost_history(r, applied, epochs_find_divergence_after_term(all, applied.term))))
+         is_in_lost_history(r, applied, epochs_find_divergence(all, applied.term))))
         replica_yield_to_rollback(r);
 }
 

@@ -149,7 +149,7 @@ static enum store_rc complete(struct js_restore *r)
     enum store_rc rc = rewrite_meta(&r->unpacker);
     if (rc != STORE_OK || !r->unpacker.assigned)
         return rc;
-    if (r->config.storage == STORE_MEMORY) /* A memory stream has no directory to show its restore. */
+    if (r->config.storage == STORE_MEMORY) /* A memory stream has no directory, so mark its restore. */
         rc = stream_mark_set(r->node->stream_marks, MARK_RESTORED, slice_str(r->name), r->start, true);
     if (rc == STORE_OK)
         rc = stream_mark_set(r->node->stream_marks, MARK_RECEIVING, slice_str(r->name), r->start, false);
@@ -186,7 +186,7 @@ static void remove_temporary_files(void *ctx)
 {
     struct js_restore *r = ctx;
     close_unpacker(&r->unpacker);
-    /* The disk is NULL if `prepare` has failed. The next start removes what stays. */
+    /* `disk` is NULL if `prepare` has failed. The next start removes any leftover files. */
     if (r->unpacker.host.disk != NULL)
         (void)files_remove_tree(r->unpacker.host.disk, r->unpacker.root);
 }
@@ -319,7 +319,7 @@ const char *js_restore_dir(const struct js_restore *r)
     return r->unpacker.place;
 }
 
-static void remove_files_from_stream_dir(const struct js_restore *r)
+static void remove_failed_restore_files(const struct js_restore *r)
 {
     const enum store_rc rc = files_remove_tree(r->unpacker.host.disk, r->unpacker.place);
     if (rc != STORE_OK)
@@ -336,7 +336,7 @@ void js_restore_opened(struct js_restore *r, const struct js_task_result *answer
     r->silent |= answer->elsewhere;
     if (answer->failure != NULL) {
         r->failure = *answer->failure;
-        remove_files_from_stream_dir(r);
+        remove_failed_restore_files(r);
     } else {
         report(r, JS_RESTORE_OPENED, consumers, &r->failure);
     }
@@ -455,7 +455,7 @@ static void job_done(void *ctx)
     note_failure(r);
     if (r->over) {
         if (r->finish && r->unpacker.rc == STORE_OK) /* the job has moved the stream into its place */
-            remove_files_from_stream_dir(r);
+            remove_failed_restore_files(r);
         end(r, SLICE_EMPTY);
         return;
     }
@@ -541,8 +541,8 @@ static bool set_marks(const struct js_restore *r)
             stream_mark_set(marks, MARK_CONSUMERS, slice_str(r->name), r->start, true) == STORE_OK);
 }
 
-/* Prepares the upload of the restored messages, if the stream has a tier to which they would move anyway.
- * Such a stream uses at most half of the free local space. */
+/* If the stream evicts messages to a tier, makes the restore upload them directly. The restore then uses at
+ * most half of the free local space. */
 static void prepare_tier(struct js_restore *r)
 {
     struct restore_options *o = &r->unpacker.options;

@@ -30,13 +30,13 @@ size_t js_task_room(void)
     return sizeof(struct js_goal);
 }
 
-/* Completes the delete of a consumer that was not open because its directory is missing. */
-static void forget_missing_consumer(struct js_goal *g)
+/* Deletes a consumer whose directory is missing, by removing it from the list in known_consumers.h. */
+static void forget_consumer_with_missing_dir(struct js_goal *g)
 {
     const struct js_node *n = g->account->node;
     const struct asset_name name = {g->account->account->name, g->name, g->consumer};
     const struct catalog_stream *s = js_node_listed(n, name.account, name.stream);
-    if (s == NULL || !known_consumers_is_missing(&n->root, &name, s->created))
+    if (s == NULL || !known_consumers_is_dir_missing(&n->root, &name, s->created))
         return;
     enum store_rc rc = known_consumers_remove(&n->root, &name, s->created, true);
     if (rc == STORE_OK)
@@ -48,8 +48,8 @@ static void forget_missing_consumer(struct js_goal *g)
 static void on_delete_finished(struct js_goal *g)
 {
     if (g->result == JS_GOAL_ABSENT && g->consumer.len > 0)
-        forget_missing_consumer(g);
-    if (g->result == JS_GOAL_FAILED && js_retry_queue_failed_delete(g->account, g->ctx, g->rc))
+        forget_consumer_with_missing_dir(g);
+    if (g->result == JS_GOAL_FAILED && js_retry_delete_if_out_of_fds(g->account, g->ctx, g->rc))
         return;
     const struct js_task_result result = {.failure = g->result == JS_GOAL_ENDED ? NULL : &g->failure,
                                           .elsewhere = g->result == JS_GOAL_INTERRUPTED};
@@ -77,7 +77,7 @@ static void start_delete(struct js_account *a, struct js_task *t)
     enum store_rc rc =
         t->kind == JS_STREAM_DELETE && t->stream.len > 0 ? js_remove(a->node, &offline) : STORE_NOT_FOUND;
     struct js_failure why = {0};
-    if (js_retry_queue_failed_delete(a, t, rc))
+    if (js_retry_delete_if_out_of_fds(a, t, rc))
         return;
     if (rc == STORE_NOT_FOUND && t->kind == JS_STREAM_DELETE && !slice_eq_str(t->stream, "*") &&
         js_load_has_failed(a, t->stream))
@@ -100,9 +100,9 @@ static void start_restore(struct js_account *a, struct js_task *t)
         js_task_end(a->node, t, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
-/* Returns true if a new stream would be encrypted with a key that decrypts no stored stream. A cluster member
- * refuses to start with such a key. */
-static bool would_use_unknown_key(const struct js_node *n)
+/* Returns true if a new stream would be encrypted with a key that decrypts no stored stream. Only a single
+ * server gets here, because a cluster member refuses to start with such a key. */
+static bool would_encrypt_with_unknown_key(const struct js_node *n)
 {
     const struct js_account *a = n->accounts;
     while (a != NULL && a->unrecovered == NULL)
@@ -110,14 +110,16 @@ static bool would_use_unknown_key(const struct js_node *n)
     return a != NULL && owner_encryption_key_is_unknown(&n->root);
 }
 
-/* Returns false with the failure if a new stream would hide one that the server could not recover. */
+/* Returns false and sets *why if the new stream would take the name of one that could not be recovered, or
+ * would be encrypted with a key that opens none of the stored streams. */
 static bool may_create_stream(const struct js_account *a, const struct js_task *t, struct js_failure *why)
 {
     char dir[DISK_PATH_MAX];
     const struct store_root *r = &a->node->root;
     bool has_files = t->stream_config.storage == STORE_FILE;
     if (js_load_has_failed(a, t->stream)) {
-        /* A recovery from the tier brings the missing stream back, like a restore. */
+        /* If the stream's directory has vanished, only a recovery from the tier or a restore may recreate it.
+         */
         if (js_metadata_get(&t->stream_config.metadata, TIER_RECOVER_KEY).len == 0 &&
             root_asset_path(r, &(struct asset_name){t->account, t->stream, SLICE_EMPTY}, dir) &&
             root_lacks(r, dir))
@@ -128,7 +130,7 @@ static bool may_create_stream(const struct js_account *a, const struct js_task *
             return js_fail_text(why, JS_ERR_STREAM_OFFLINE_REASON, "%s",
                                 "a file stream of that name could not be recovered");
     }
-    return !has_files || !would_use_unknown_key(a->node) ||
+    return !has_files || !would_encrypt_with_unknown_key(a->node) ||
            js_fail_text(
                why, JS_ERR_STREAM_STORE_FAILED, "%s",
                "jetstream.key opens none of the stored streams: correct the key, or delete those streams");

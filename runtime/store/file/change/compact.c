@@ -1,9 +1,9 @@
 /* Compaction: a block keeps only its live messages and the tombstones that are still needed.
  *
- * A large block is compacted by a job (block_job.h) that runs twice. The first pass reads the block and
- * collects its tombstones. The owner then determines which of them are needed, and copies the set of live
- * messages. The second pass copies the records to keep. Messages and tombstones only ever become garbage, so
- * a result that is out of date keeps too much and never too little. */
+ * A pool job (block_job.h) compacts a large block in two passes. The first collects the block's tombstones.
+ * The store's thread then determines which are still needed, and copies the set of live messages. The second
+ * pass copies the records to keep. A removed message never becomes live again, nor an obsolete tombstone
+ * needed, so a stale result can only keep too much. */
 #include "store/file/change/change.h"
 
 /* Unless block_jobs_cover_small_blocks, the owner compacts a block of this size itself if the cache has all
@@ -134,7 +134,7 @@ enum store_rc block_compact_empty(struct block *b)
 /* ---- by a job ---- */
 
 struct compaction {
-    /* This must be the first member. Between the passes, job.learned gets the block's live messages. */
+    /* Must be first. The first pass reads the block, and the second keeps the messages in job.learned. */
     struct block_job job;
     bool second_pass;
     struct byte_buf plain;
@@ -176,7 +176,7 @@ static enum store_rc run_compaction(struct block_job *j)
     return STORE_OK;
 }
 
-static bool prepare_second_pass(struct block_job *j)
+static bool prepare_second_compaction_pass(struct block_job *j)
 {
     struct compaction *c = compaction_of(j);
     const struct block *b = j->block;
@@ -257,7 +257,7 @@ enum store_rc compaction_start(struct block *b)
                                              .size = sizeof(struct compaction),
                                              .prepare = prepare,
                                              .work = run_compaction,
-                                             .again = prepare_second_pass,
+                                             .again = prepare_second_compaction_pass,
                                              .apply = apply_compaction,
                                              .free = free_result};
     enum store_rc rc = b->durable < b->raw ? fs_prepare_rewrite(b->fs) : STORE_OK;

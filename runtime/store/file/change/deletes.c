@@ -13,7 +13,7 @@ enum store_rc fs_deleted(struct store *s, uint64_t from, store_range_fn fn, void
     uint64_t next = from > fs->first ? from : fs->first, first, last;
     for (size_t i = block_position(fs, next); i < fs->block_count && fs->msg_count > 0; i++) {
         const struct block *b = fs->blocks[i];
-        while (block_live_range(b, next > b->first ? next : b->first, &first, &last)) {
+        while (block_find_live_range(b, next > b->first ? next : b->first, &first, &last)) {
             if (first > next && !fn(ctx, next, first - 1))
                 return STORE_OK;
             next = last + 1;

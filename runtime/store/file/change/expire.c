@@ -97,7 +97,7 @@ static uint64_t next_live(const struct file_store *fs, uint64_t seq)
 {
     uint64_t first, last;
     for (size_t i = block_position(fs, seq); i < fs->block_count; i++) {
-        if (block_live_range(fs->blocks[i], seq, &first, &last))
+        if (block_find_live_range(fs->blocks[i], seq, &first, &last))
             return first;
     }
     return 0;

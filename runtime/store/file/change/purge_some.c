@@ -99,7 +99,7 @@ static void list_all(struct block *b, struct store_work *w, uint64_t last, size_
 {
     uint64_t first, end;
     while (*budget > 0 && l->count < LIST_MAX && l->count < w->left && w->at <= last) {
-        if (!block_live_range(b, w->at, &first, &end) || first > last) {
+        if (!block_find_live_range(b, w->at, &first, &end) || first > last) {
             w->at = last + 1;
             return;
         }
@@ -327,7 +327,8 @@ static enum store_rc take_purge_step(struct store *s, slice filter, uint64_t bel
                                            below, all ? 0 : keep, budget, c);
         if (planned != STORE_OK)
             return planned == STORE_EOF ? STORE_OK : planned;
-        /* Unlinking index.db makes the journal record the purged directory (journal_basis.h). */
+        /* Each unlink of index.db makes the journal record which directory it applies to (journal_basis.h). A
+         * purge request needs that record, so it unlinks the file even if there may be none. */
         fs->index_on_disk |= budget != STORE_AT_ONCE;
         fs_drop_index(fs);
     } else if (c->work->tidies && c->work->failures == fs->failures) {

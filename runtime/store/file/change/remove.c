@@ -125,7 +125,7 @@ enum store_rc fs_drop_if_useless(struct file_store *fs, struct block *b)
     return rc == STORE_OK && !needed ? discard_block(fs, b) : rc;
 }
 
-/* A work queue whose consumers keep up is empty after every message, so its block stays open for appends. */
+/* A work queue often becomes empty, so a small last block is kept, instead of being recreated each time. */
 static bool should_keep_emptied_block(const struct block *b)
 {
     return is_last(b) && b->raw <= KEPT_EMPTY_MAX && b->fs->failure == STORE_OK;
@@ -133,7 +133,7 @@ static bool should_keep_emptied_block(const struct block *b)
 
 /* If the block holds the stream's last sequence and is about to lose its last message, records that sequence
  * in a new block. */
-static enum store_rc remember_last(struct file_store *fs, struct block *b, bool *wrote)
+static enum store_rc preserve_last_seq(struct file_store *fs, struct block *b, bool *wrote)
 {
     *wrote = is_last(b) || b->last == fs->last;
     if (!*wrote)
@@ -156,7 +156,7 @@ enum store_rc fs_drop_empty_last(struct file_store *fs)
     if (b->msgs > 0 || b->base == UINT64_MAX || b->raw <= RECORD_MIN || b->last != fs->last ||
         (holder != NULL && block_is_live(holder, fs->last)))
         return STORE_OK;
-    enum store_rc rc = remember_last(fs, b, &wrote);
+    enum store_rc rc = preserve_last_seq(fs, b, &wrote);
     return rc == STORE_OK ? fs_drop_if_useless(fs, b) : rc;
 }
 
@@ -235,7 +235,7 @@ static enum store_rc record_removal(struct file_store *fs, struct block *b, uint
     uint64_t before = fs->written;
     bool wrote = false;
     const bool stays = b->msgs == 1 && how == REMOVAL_TOMBSTONE && should_keep_emptied_block(b);
-    enum store_rc rc = b->msgs == 1 && !stays ? remember_last(fs, b, &wrote) : STORE_OK;
+    enum store_rc rc = b->msgs == 1 && !stays ? preserve_last_seq(fs, b, &wrote) : STORE_OK;
     if (rc == STORE_OK && !(wrote && b->last == seq)) {
         if (how == REMOVAL_TOMBSTONE && !stays)
             rc = record_requested(fs, b, seq, ts);
@@ -339,7 +339,7 @@ enum store_rc fs_drop_block_of(struct file_store *fs, struct block *b, slice sub
     if (b != fs->blocks[0])
         rc = fs_record_removals(fs);
     if (rc == STORE_OK)
-        rc = remember_last(fs, b, &wrote);
+        rc = preserve_last_seq(fs, b, &wrote);
     if (rc == STORE_OK)
         rc = fs_copy_needed_tombstones(b, UINT64_MAX);
     if (rc == STORE_OK && subject.len > 0)
@@ -480,7 +480,7 @@ enum store_rc fs_remove(struct store *s, uint64_t seq, enum store_remove_how how
     return rc;
 }
 
-enum store_rc store_recover_now(struct store *s)
+enum store_rc store_reload_if_failed(struct store *s)
 {
     if (s->kind != STORE_FILE || fs_of(s)->closed || fs_of(s)->failed == STORE_OK)
         return STORE_OK;
@@ -493,11 +493,11 @@ enum store_rc store_overwrite_removed_message(struct store *s, uint64_t seq)
     if (s->kind != STORE_FILE || fs_of(s)->encrypted)
         return STORE_OK;
     struct file_store *fs = fs_of(s);
-    /* The last attempt may have replaced the block or unlinked its summary, and failed to sync that. */
+    /* An earlier call may have replaced the block or unlinked its summary, and not synced the directory. */
     enum store_rc rc = files_rc(disk_sync_dir(fs->host.disk, fs->msgs));
     const size_t i = block_position(fs, seq);
     fs_drop_index(fs);
-    fs_changed(fs); /* The durable watermark must also cover the unlinks of the reload. */
+    fs_changed(fs); /* Raise the write mark, so that it covers files that fs_reload has unlinked. */
     if (rc != STORE_OK || i == fs->block_count || fs->blocks[i]->base > seq)
         return rc;
     struct block *b = fs->blocks[i];

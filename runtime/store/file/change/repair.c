@@ -69,7 +69,7 @@ static const struct store_lost *lost_from(const struct lost_list *l, uint64_t se
 struct block *fs_find_next_live_range(const struct file_store *fs, uint64_t from, struct store_range *live)
 {
     for (size_t i = block_position(fs, from); i < fs->block_count; i++) {
-        if (block_live_range(fs->blocks[i], from, &live->first, &live->last))
+        if (block_find_live_range(fs->blocks[i], from, &live->first, &live->last))
             return fs->blocks[i];
     }
     return NULL;

@@ -207,7 +207,7 @@ struct live_ranges {
 static bool next_live_range(const struct file_store *fs, uint64_t from, struct live_range *r)
 {
     for (size_t i = block_position(fs, from); i < fs->block_count; i++) {
-        if (block_live_range(fs->blocks[i], from, &r->first, &r->last))
+        if (block_find_live_range(fs->blocks[i], from, &r->first, &r->last))
             return true;
     }
     return false;

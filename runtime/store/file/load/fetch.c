@@ -59,7 +59,7 @@ static void run_fetch(void *ctx)
     if (f->query != NULL)
         f->rc = summary_query_run(f->query);
     else if (f->count > 0)
-        f->rc = part_read_path(f->disk, f->path, f->encrypted ? &f->key : NULL, &f->part, &f->bytes);
+        f->rc = part_open_file_and_read(f->disk, f->path, f->encrypted ? &f->key : NULL, &f->part, &f->bytes);
     else
         f->rc = read_block(f);
 }

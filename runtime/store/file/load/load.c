@@ -130,7 +130,7 @@ static void report_missing(struct block *b, const struct image *m)
 {
     size_t at = 0;
     uint64_t first, last;
-    for (uint64_t from = b->first; block_live_range(b, from, &first, &last); from = last + 1)
+    for (uint64_t from = b->first; block_find_live_range(b, from, &first, &last); from = last + 1)
         report_missing_of(b, m, &at, first, last);
 }
 

@@ -34,14 +34,14 @@ void block_free(struct block *); /* Also frees the block's image, and releases i
 
 /* Gives the block the table of its compressed pieces. The block then owns the array. */
 void places_take_pieces(struct block *, struct envelope_piece *, size_t count);
-/* Adds a place: the first sequence and the offset of a window, which is a part of a block that can be read
- * alone. Returns false if the sequence is too far from the first. */
+/* Records the first sequence and the file offset of a window (a part of a block that can be read alone).
+ * Returns false if the sequence is too far above that of the first window. */
 bool places_add(struct places *, uint64_t seq, uint64_t at);
-/* Drops the signatures and the timestamps of the windows, which a block with a summary does not need. */
+/* Frees each window's subject Bloom filter and latest timestamp. A block with a summary needs neither. */
 void places_drop_signatures(struct places *);
-/* Returns a sequence before which the block has no message at or after `ts`, or 0 if the windows have no
- * timestamps. */
-uint64_t places_min_seq_at_time(const struct places *, int64_t ts);
+/* Returns a lower bound for the sequence of the block's first message at or after `ts`. Returns 0 if the
+ * timestamps of the block's windows are unknown. */
+uint64_t places_seq_lower_bound_for_time(const struct places *, int64_t ts);
 uint64_t place_seq(const struct places *, size_t i);
 /* Returns the index of the window that would hold the sequence. It is 0 for a sequence before the first
  * window. */
@@ -59,7 +59,7 @@ void places_note(struct block *, uint64_t seq, uint64_t at, int64_t ts, struct s
 /* Scans the block's whole plain content for tombstones (records of deleted messages), and updates the block's
  * figures about them. */
 void tombstones_learn(struct block *, slice plain);
-void places_close_cached_block_file(struct places *);
+void places_close_block_file(struct places *);
 void places_forget(struct block *); /* Frees the block's table of window positions, and its cached windows. */
 
 /* ---- part.c ---- */
@@ -78,9 +78,9 @@ struct file_part block_file_part(const struct block *, uint64_t at, uint64_t end
  * STORE_AGAIN unless the page cache has the bytes. */
 enum store_rc part_read(struct disk_file *, const struct crypt_key *, const struct file_part *, bool cached,
                         struct byte_buf *out);
-/* Opens the file, and reads the part as part_read does without `cached`. */
-enum store_rc part_read_path(struct disk *, const char *path, const struct crypt_key *,
-                             const struct file_part *, struct byte_buf *out);
+/* Opens `path` and calls part_read, which may block on the disk. */
+enum store_rc part_open_file_and_read(struct disk *, const char *path, const struct crypt_key *,
+                                      const struct file_part *, struct byte_buf *out);
 /* Reads `len` bytes from an open file, with `cached` as for part_read. Returns STORE_CORRUPT if the file is
  * too short. */
 enum store_rc part_read_exactly(struct disk_file *, bool cached, uint64_t at, uint8_t *to, size_t len);

@@ -54,8 +54,8 @@ enum store_rc part_read(struct disk_file *f, const struct crypt_key *key, const 
     return rc;
 }
 
-enum store_rc part_read_path(struct disk *disk, const char *path, const struct crypt_key *key,
-                             const struct file_part *e, struct byte_buf *out)
+enum store_rc part_open_file_and_read(struct disk *disk, const char *path, const struct crypt_key *key,
+                                      const struct file_part *e, struct byte_buf *out)
 {
     struct disk_file *f;
     enum store_rc rc = files_rc(disk_open(disk, path, DISK_READ, &f));

@@ -7,7 +7,7 @@
 #define WINDOW_RECORDS 32u
 #define WINDOW_BYTES   (16u << 10)
 
-void places_close_cached_block_file(struct places *p)
+void places_close_block_file(struct places *p)
 {
     if (p->reader != NULL)
         disk_close(p->reader);
@@ -22,7 +22,7 @@ void places_forget(struct block *b)
         if (p->place[i].window != NULL)
             image_free(b->fs->host.cache, p->place[i].window);
     }
-    places_close_cached_block_file(p);
+    places_close_block_file(p);
     free(p->place);
     free(p->piece);
     places_drop_signatures(p);
@@ -54,8 +54,8 @@ void places_drop_signatures(struct places *p)
     buf_free(&p->latest);
 }
 
-/* Adds a record to the last window. Either all windows have a signature and a timestamp, or none has. */
-static void add_to_signature(struct places *p, struct signature subject, int64_t ts)
+/* Adds a record's subject and time to the last window's signature and timestamp, if the block keeps these. */
+static void add_record_to_window_filter(struct places *p, struct signature subject, int64_t ts)
 {
     if (p->records == 0 && p->signatures.len == (p->count - 1) * sizeof subject) {
         buf_bytes(&p->signatures, &subject, sizeof subject);
@@ -93,7 +93,7 @@ static inline void count_record_in_window(struct block *b, uint64_t seq, uint64_
         return;
     }
     if (subject != NULL)
-        add_to_signature(p, *subject, ts);
+        add_record_to_window_filter(p, *subject, ts);
     p->records++;
 }
 
@@ -184,7 +184,7 @@ size_t place_of(const struct places *p, uint64_t seq)
     return lo;
 }
 
-uint64_t places_min_seq_at_time(const struct places *p, int64_t ts)
+uint64_t places_seq_lower_bound_for_time(const struct places *p, int64_t ts)
 {
     const int64_t *latest = (const void *)p->latest.ptr;
     if (p->latest.len == 0)

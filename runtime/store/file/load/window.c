@@ -121,14 +121,14 @@ size_t windows_wanted(const struct block *b, size_t i, uint64_t most, struct spa
 /* The most bytes that the owner reads and decompresses itself when a job could do it. */
 #define INLINE_READ_MAX (64u << 10)
 
-/* Reads a part from the page cache. The file stays open for the next part, unless descriptors are scarce or
- * the read has failed. */
-static enum store_rc read_cached_part(struct block *b, const struct crypt_key *key, const struct file_part *e,
-                                      struct byte_buf *out)
+/* Reads a part of the block's file if it is in the page cache. The file stays open for the next read, unless
+ * descriptors are scarce or the read has failed. */
+static enum store_rc read_block_part_from_page_cache(struct block *b, const struct crypt_key *key,
+                                                     const struct file_part *e, struct byte_buf *out)
 {
     struct disk *disk = b->fs->host.disk;
     struct disk_file *file = b->places.reader;
-    const bool stays_open = file != NULL || descriptors_is_budget_under_half_used(disk);
+    const bool stays_open = file != NULL || descriptors_are_mostly_free(disk);
     if (file == NULL) {
         char path[DISK_PATH_MAX];
         block_path(b, ".blk", path);
@@ -140,7 +140,7 @@ static enum store_rc read_cached_part(struct block *b, const struct crypt_key *k
     b->places.reader = file;
     const enum store_rc rc = part_read(file, key, e, true, out);
     if (rc != STORE_OK || !stays_open)
-        places_close_cached_block_file(&b->places);
+        places_close_block_file(&b->places);
     return rc;
 }
 
@@ -161,10 +161,10 @@ static enum store_rc read_window(struct block *b, size_t i, bool cached, struct 
     enum store_rc rc = block_load_key(b);
     const struct crypt_key *key = b->fs->encrypted && !b->plain_file ? &b->key : NULL;
     if (rc == STORE_OK && cached) {
-        rc = read_cached_part(b, key, &e, &bytes);
+        rc = read_block_part_from_page_cache(b, key, &e, &bytes);
     } else if (rc == STORE_OK) {
         block_path(b, ".blk", path);
-        rc = part_read_path(b->fs->host.disk, path, key, &e, &bytes);
+        rc = part_open_file_and_read(b->fs->host.disk, path, key, &e, &bytes);
     }
     if (rc == STORE_OK)
         rc = windows_adopt(b, i, e.plain, buf_view(&bytes));

@@ -20,8 +20,8 @@
 /* ---- match.c ---- */
 
 struct matcher matcher_of(const struct file_store *, struct store_filter);
-/* Moves *at up to the first sequence of the block that may match. Returns the last sequence of the range that
- * begins there; *at is above the block's last if there is none. Reads no file. */
+/* Finds the block's next range of sequences at or above *at that may match the filter, without reading a
+ * file. Sets *at to the range's start (beyond the block if there is none), and returns its end. */
 uint64_t sieve_up(struct sieve *, const struct block *, uint64_t *at);
 /* Works like sieve_up, downwards. Returns the range's first sequence. *at is below the block's first if there
  * is no range. */

@@ -185,10 +185,10 @@ enum store_rc fs_batch(struct store *s, struct store_filter filter, uint64_t fro
     return rc;
 }
 
-/* Returns in *from a sequence before which the block has no message at or after `ts`. A block without a
- * summary knows the timestamps of its windows. In any other, bisecting reads a few windows if the timestamps
- * rise. */
-static enum store_rc bisect_time(struct block *b, int64_t ts, uint64_t *from)
+/* Sets *from to a lower bound for the sequence of the block's first message at or after `ts`. If the block
+ * has a summary file and its timestamps never decrease, a binary search reads a few messages. Without a
+ * summary, the bound comes from the latest timestamp of each window (a separately readable part). */
+static enum store_rc find_min_seq_at_time(struct block *b, int64_t ts, uint64_t *from)
 {
     enum { CLOSE_ENOUGH = 8 };
     struct store_msg m;
@@ -198,7 +198,7 @@ static enum store_rc bisect_time(struct block *b, int64_t ts, uint64_t *from)
     if (!block_open_summary(b)) {
         struct image *first;
         const enum store_rc rc = b->places.known ? STORE_OK : block_part(b, b->first, &first);
-        const uint64_t window = b->damaged ? 0 : places_min_seq_at_time(&b->places, ts);
+        const uint64_t window = b->damaged ? 0 : places_seq_lower_bound_for_time(&b->places, ts);
         *from = window > *from ? window : *from;
         return rc;
     }
@@ -225,7 +225,7 @@ static enum store_rc find_time(struct block *b, int64_t ts, uint64_t *seq)
     struct image *m;
     struct store_msg msg;
     uint64_t from;
-    enum store_rc rc = bisect_time(b, ts, &from);
+    enum store_rc rc = find_min_seq_at_time(b, ts, &from);
     while (rc == STORE_OK && from <= b->last) {
         rc = block_part(b, from, &m);
         if (rc != STORE_OK)

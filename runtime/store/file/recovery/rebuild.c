@@ -188,8 +188,9 @@ static enum salvage_rc next_record(struct salvage *s, const struct block *b, str
     return SALVAGE_DAMAGE;
 }
 
-/* Records that were stored within one second may stem from one write. `s` is positioned after the hole. */
-static bool may_hole_be_torn_last_write(const struct damage *hole, struct salvage s)
+/* Returns whether all messages from the damaged range `hole` on were stored within one second, and so may
+ * belong to one torn write. `s` is positioned after the damaged range. */
+static bool may_be_torn_last_write(const struct damage *hole, struct salvage s)
 {
     struct record r;
     struct damage d;
@@ -205,17 +206,17 @@ static bool may_hole_be_torn_last_write(const struct damage *hole, struct salvag
     return true;
 }
 
-/* Returns whether recovery truncates the stream at a hole in a block. A mirror or source does, so that it
- * fetches the missing messages again. A replica repairs the hole from its peers instead. Any other stream
- * does only if one unacknowledged write explains the hole. `rest` is positioned after the hole. */
-static bool ends_at_hole(const struct rebuild *rb, const struct block *b, const struct damage *d,
-                         const struct salvage *rest)
+/* Returns whether recovery truncates the stream at a hole in a block. A replica is never truncated, because
+ * its peers repair the hole. A mirror or source is, and fetches the messages again. Any other stream is
+ * truncated only if one torn, unacknowledged write explains the hole. `rest` is positioned after the hole. */
+static bool must_truncate_at_damage(const struct rebuild *rb, const struct block *b, const struct damage *d,
+                                    const struct salvage *rest)
 {
     const struct file_store *fs = rb->fs;
     return !fs->repair.has_peers && !b->compressed &&
            inventory_may_be_unsynced(fs, b->index, d->at, b->last > rb->floor ? b->last : rb->floor) &&
            (fs->is_copy || (fs->sync != STORE_SYNC_INTERVAL && storage_follows_crash(fs->host.port) &&
-                            may_hole_be_torn_last_write(d, *rest)));
+                            may_be_torn_last_write(d, *rest)));
 }
 
 /* One pass over a block: check, count, collect subjects and tombstones, find damage. */
@@ -254,7 +255,7 @@ static enum store_rc scan(struct rebuild *rb, struct block *b, struct byte_buf *
         }
         bool is_end = rb->is_last &&
                       (d.tail || (ends_in_zeros(plain->ptr, &d) && !storage_lost_claims(rb->fs->host.port)));
-        if (is_end || (follows_hole && !d.tail && ends_at_hole(rb, b, &d, &s))) {
+        if (is_end || (follows_hole && !d.tail && must_truncate_at_damage(rb, b, &d, &s))) {
             if (!is_end && !rb->damaged) /* The original is kept aside, in case that the hole is damage. */
                 buf_bytes(&rb->sound, plain->ptr, d.at);
             rb->damaged |= !is_end;
@@ -510,7 +511,7 @@ static void recount_lost(struct file_store *fs)
     uint64_t first, last;
     for (size_t i = 0; i < fs->block_count; i++) {
         const struct block *b = fs->blocks[i];
-        for (uint64_t from = b->first; fs->lost.count > 0 && block_live_range(b, from, &first, &last);
+        for (uint64_t from = b->first; fs->lost.count > 0 && block_find_live_range(b, from, &first, &last);
              from = last + 1)
             fs_unlist_lost_range(fs, first, last);
     }

@@ -429,7 +429,7 @@ enum store_rc fs_recover_again(struct file_store *fs)
     bool was_failed = fs->failed != STORE_OK;
     fs->quiet = true;
     if (fs_is_busy(fs))
-        (void)fs_wait_idle(fs); /* Only the end of the jobs matters here, and not their result. */
+        (void)fs_wait_idle(fs); /* The jobs must have ended, but their errors do not matter. */
     enum store_rc rc = was_failed && fs->loaded ? cut_tails(fs) : load_from_files(fs);
     fs->failed = STORE_OK;
     fs->listed_through = 0;

@@ -4,7 +4,7 @@
  * server has written the stream since. Those records then stay, and the journal's are dropped.
  *
  * An entry is skipped if it begins inside an intact record or after the block's end, or if the block is now
- * compressed. Such an entry is older than the block, and journal damage has destroyed its cancellation. */
+ * compressed. Such an obsolete entry is seen only if the journal record that cancelled it is damaged. */
 #include "store/file/recovery/recovery.h"
 
 #include "base/array.h"
@@ -83,8 +83,8 @@ static bool is_older(const struct replay *rp, const struct journal_entry *e)
     return rp->sealed || e->offset > rp->plain.len || (there != NULL && there->first < e->offset);
 }
 
-/* Returns the first offset in the extent at which the block's content differs. */
-static size_t same_until(const struct replay *rp, const uint8_t *extent, size_t len, uint64_t offset)
+/* Returns the length of the extent's leading whole records that the block already has. */
+static size_t matching_prefix_len(const struct replay *rp, const uint8_t *extent, size_t len, uint64_t offset)
 {
     slice have = slice_from(buf_view(&rp->plain), (size_t)offset);
     size_t at = 0;
@@ -95,8 +95,8 @@ static size_t same_until(const struct replay *rp, const uint8_t *extent, size_t 
     return at;
 }
 
-/* Returns true if writing the extent would change an intact record. */
-static bool contradicts(const struct replay *rp, const uint8_t *extent, size_t len, uint64_t offset)
+static bool would_change_intact_record(const struct replay *rp, const uint8_t *extent, size_t len,
+                                       uint64_t offset)
 {
     for (size_t at = 0; at < len && offset + at < rp->plain.len; at++) {
         if (extent[at] != rp->plain.ptr[offset + at] && sound_at(rp, offset + at) != NULL)
@@ -120,7 +120,8 @@ static int record_replayed_extent(struct replay *rp, const uint8_t *extent, size
     return rp->plain.failed ? -ENOMEM : 0;
 }
 
-static int put_bytes(struct replay *rp, struct block *b, struct disk_file *f, const struct journal_entry *e)
+static int replay_extent(struct replay *rp, struct block *b, struct disk_file *f,
+                         const struct journal_entry *e)
 {
     size_t len = e->bytes.len;
     uint8_t *extent = malloc(len);
@@ -130,14 +131,13 @@ static int put_bytes(struct replay *rp, struct block *b, struct disk_file *f, co
     int rc = 0;
     if (b->fs->encrypted && !b->plain_file && !crypt_block(&b->key, e->offset, extent, extent, len))
         rc = -ENOMEM;
-    size_t at = rc == 0 ? same_until(rp, extent, len, e->offset) : len;
-    rp->conflict = contradicts(rp, extent + at, len - at, e->offset + at);
+    size_t at = rc == 0 ? matching_prefix_len(rp, extent, len, e->offset) : len;
+    rp->conflict = would_change_intact_record(rp, extent + at, len - at, e->offset + at);
     if (rc == 0 && !rp->conflict) {
         ssize_t written = disk_pwrite(f, e->bytes.ptr, len, e->offset);
         rc = written < 0 ? (int)written : 0;
         rp->bytes += len - at;
-        if (rc == 0 &&
-            at < len) /* After a kill most extents are in the block already, and are not read again. */
+        if (rc == 0 && at < len) /* After a kill the block usually has the whole extent already. */
             rc = record_replayed_extent(rp, extent + at, len - at, e->offset + at);
     }
     free(extent);
@@ -169,7 +169,7 @@ static int replay_entry(void *ctx, const struct journal_entry *e)
         rc = look_at(rp, b);
         bool older = rc == 0 && is_older(rp, e);
         if (rc == 0 && !older)
-            rc = put_bytes(rp, b, f, e);
+            rc = replay_extent(rp, b, f, e);
         rp->older |= older;
         disk_close(f);
         if (rc == 0)

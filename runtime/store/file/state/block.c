@@ -56,7 +56,7 @@ void block_path(const struct block *b, const char *suffix, char out[DISK_PATH_MA
     snprintf(out, DISK_PATH_MAX, "%s/%u%s", b->fs->msgs, b->index, suffix);
 }
 
-bool block_live_range(const struct block *b, uint64_t from, uint64_t *first, uint64_t *last)
+bool block_find_live_range(const struct block *b, uint64_t from, uint64_t *first, uint64_t *last)
 {
     if (b->msgs == 0)
         return false;
@@ -80,7 +80,7 @@ uint64_t block_live_count(const struct block *b, uint64_t first, uint64_t last)
     if (first <= b->first && b->last <= last)
         return b->msgs;
     uint64_t n = 0, live_first, live_last;
-    for (uint64_t from = first; block_live_range(b, from, &live_first, &live_last) && live_first <= last;
+    for (uint64_t from = first; block_find_live_range(b, from, &live_first, &live_last) && live_first <= last;
          from = live_last + 1)
         n += (live_last < last ? live_last : last) - live_first + 1;
     return n;

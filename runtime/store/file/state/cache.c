@@ -49,7 +49,7 @@ static size_t budget_now(struct store_cache *c)
 }
 
 /* Returns the memory limit for the blocks that are being written. The spare buffers have the same limit. */
-static size_t written_blocks_memory_limit(const struct store_cache *c)
+static size_t write_buffer_memory_limit(const struct store_cache *c)
 {
     const size_t quarter = c->pool != NULL ? c->pool->budget / 4 : 0;
     return c->budget > quarter ? c->budget : quarter;
@@ -63,7 +63,7 @@ bool cache_affords(const struct store_cache *c, size_t bytes)
         if (b->cap >= bytes)
             return true;
     }
-    return c->rings[0].used + bytes <= written_blocks_memory_limit(c);
+    return c->rings[0].used + bytes <= write_buffer_memory_limit(c);
 }
 
 static bool memory_is_ample(const struct store_cache *c)
@@ -86,7 +86,7 @@ static struct image_buf *take_spare_buffer(struct store_cache *c, struct image_b
     return b;
 }
 
-/* Frees the spare buffers that have been unused during at least `rests` calls of store_cache_rest. */
+/* Frees the spare buffers that have stayed unused over at least `rests` calls of store_cache_rest. */
 static void free_idle_spare_buffers(struct store_cache *c, unsigned rests)
 {
     for (struct image_buf **at = &c->spares; *at != NULL;) {
@@ -153,7 +153,7 @@ void image_buf_recycle(struct store_cache *c, struct image_buf *b)
     b->next_spare = c->spares;
     c->spares = b;
     set_spare_bytes(c, c->spare_bytes + b->cap);
-    while (c->spares->next_spare != NULL && c->spare_bytes > written_blocks_memory_limit(c)) {
+    while (c->spares->next_spare != NULL && c->spare_bytes > write_buffer_memory_limit(c)) {
         struct image_buf **smallest = &c->spares;
         for (struct image_buf **at = smallest; *at != NULL; at = &(*at)->next_spare)
             smallest = (*at)->cap <= (*smallest)->cap ? at : smallest;

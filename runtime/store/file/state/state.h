@@ -34,7 +34,7 @@ size_t block_position(const struct file_store *, uint64_t seq);
 struct block *block_of(const struct file_store *, uint64_t seq);
 void block_path(const struct block *, const char *suffix, char out[DISK_PATH_MAX]); /* suffix like ".blk" */
 /* Finds the block's first range of live sequences at or above `from`. Returns false if there is none. */
-bool block_live_range(const struct block *, uint64_t from, uint64_t *first, uint64_t *last);
+bool block_find_live_range(const struct block *, uint64_t from, uint64_t *first, uint64_t *last);
 /* Returns the number of the block's live messages in first..last. */
 uint64_t block_live_count(const struct block *, uint64_t first, uint64_t last);
 /* Returns the most messages of one subject whose sequences the index lists, or 0 if it keeps no lists. */
@@ -70,7 +70,7 @@ void image_settled(struct store_cache *, struct block *);
 /* Returns false if, under a memory limit, the images being written leave no room for so many more bytes. */
 bool cache_affords(const struct store_cache *, size_t bytes);
 void image_buf_release(struct image_buf *);
-/* Works like image_buf_release on the cache's thread, and may keep the buffer for another image. */
+/* [the cache's thread] Releases the buffer like image_buf_release, but may keep it for reuse. */
 void image_buf_recycle(struct store_cache *, struct image_buf *);
 /* Index of the first message record with sequence >= seq; m->count when there is none. */
 size_t image_lower_bound(const struct image *m, uint64_t seq);

@@ -53,7 +53,7 @@ struct image_buf {
     unsigned refs;
     bool mapped; /* The bytes are a memory mapping, and not from the heap. */
     struct image_buf *next_spare;
-    unsigned spared; /* The number of store_cache_rest calls before the buffer became unused. */
+    unsigned spared; /* When the buffer became unused, in ticks of store_cache_rest (one a second). */
 };
 
 /* A block's plain content in memory, or a part of it: the last block's bytes from `base` on, or a window
@@ -94,7 +94,7 @@ struct store_cache {
     unsigned rests;                /* how often store_cache_rest was called */
     /* Indexed by image.lasting. The first ring gets at most a quarter of the budget. */
     struct store_ring rings[2];
-    struct image_buf *spares; /* The large buffers that wait for the next images, newest first. */
+    struct image_buf *spares; /* Large unused buffers for block images, kept for reuse, newest first. */
     size_t spare_bytes;
     size_t draft_bytes; /* The memory of the draft summaries (summary_build.c). */
     /* For each kind, the queue of the jobs of all stores that use the cache. Only the first may be
@@ -149,13 +149,13 @@ struct places {
     unsigned records; /* The number of message records in the last window. */
     bool known;
     struct byte_buf signatures; /* One signature for each window. If it is empty, any window may match. */
-    /* For each window an int64_t: the latest timestamp up to its end. Like `signatures`, it may be empty. */
+    /* One int64_t for each window: the latest timestamp in it or in an earlier window. May be empty. */
     struct byte_buf latest;
     struct signature subjects; /* The union of `signatures`. */
     /* For a compressed block: the offsets of its pieces, or NULL if they are not known. */
     struct envelope_piece *piece;
     size_t piece_count;
-    /* The block's file, which stays open for the next windows (window.c), or NULL. */
+    /* The block's file, kept open for further reads (window.c), or NULL. */
     struct disk_file *reader;
 };
 
@@ -295,7 +295,7 @@ struct later_unlink {
     char *path;     /* NULL stands for a sync of the directory. */
     uint32_t block; /* The number of the last block when the unlink was queued. */
     uint64_t end;   /* That block's plain size at that time. */
-    uint64_t last;  /* That block's last sequence at that time. */
+    uint64_t last;  /* The last sequence in `block` when the unlink was queued. */
 };
 
 /* A file in which a failed write has left an invalid tail. */
@@ -389,7 +389,7 @@ struct file_store {
     uint64_t counted; /* `written` at the last storage_count_requests */
     uint64_t durable;
     uint64_t durable_seq;
-    uint64_t kept_seq; /* The last sequence that jobs have written since `durable` last moved, or 0. */
+    uint64_t kept_seq; /* The last message above `durable_seq` that a write error cannot undo, or 0. */
     /* The mark up to which commits have completed. `durable` equals it, but stays below the mark of the first
      * of `erases`. */
     uint64_t committed;
@@ -429,10 +429,10 @@ struct file_store {
     bool closed;
     bool hidden;             /* The store's directory was renamed, and is being removed. */
     bool index_stale;        /* something changed since index.db was written */
-    struct seqset unrenewed; /* Blocks whose fsync has failed, and that the start had no room to copy. */
+    struct seqset unrenewed; /* Blocks to rewrite once the disk has room, as their fsync may have failed. */
     bool lacks_marker;       /* doubt_mark has warned */
     bool index_on_disk;      /* there may be an index.db */
-    /* The hash of the decrypted index.db that was read at the opening, or 0 if that file may be gone. */
+    /* The hash of index.db's plaintext at open, to skip rewriting it unchanged; 0 once it may differ. */
     uint64_t opened_index;
     /* The blocks' `ttls` tell which blocks have no message with a TTL (index.db version 2 and later). */
     bool ttl_counts_known;

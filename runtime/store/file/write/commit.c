@@ -213,7 +213,7 @@ static bool take_result(struct file_store *fs, int rc)
     fs->inventory.due |= named != 0 || (synced && !grew && !has_edits && !is_last(b));
     if (rc == 0 && grew && !journaled && fs->sync == STORE_SYNC_ALWAYS)
         inventory_note_direct(b, c->write.at);
-    if (c->held != NULL) /* The image may have outgrown its buffer during the write. */
+    if (c->held != NULL) /* The write held this buffer, which the block's image may have replaced. */
         image_buf_recycle(fs->host.cache, c->held);
     c->held = NULL;
     release_job(fs);
@@ -221,8 +221,9 @@ static bool take_result(struct file_store *fs, int rc)
         fs->backlog -= end - b->durable;
         b->durable = end;
     }
-    /* The job is durable in the journal, and failed only for lack of a file descriptor. Reloading the store
-     * keeps the job's records, so their publishes must not fail. The reload may undo the job's unlinks. */
+    /* A job that is durable in the journal may still fail for lack of a file descriptor. The store then
+     * reloads itself and keeps the job's records, so their publishes must not fail. But the job's unlinks may
+     * not have happened, so a job with unlinks does not advance the watermark. */
     const bool lacks_only_files = safe && journaled && storage_lacks_descriptors(rc);
     if ((rc == 0 || lacks_only_files) && last_seq > fs->kept_seq)
         fs->kept_seq = last_seq;

@@ -13,7 +13,7 @@
 #define INDEX_FILE_MAX (1ULL << 36)
 #define OPTIONAL_MAX   1000000u
 #define TEXT_MAX       64
-/* The largest file that goes through the journal. A larger one is quicker with its own fsyncs. */
+/* The largest file that is written through the journal. A larger one is faster with its own fsync. */
 #define EDITED_MAX (64u << 10)
 
 /* ---- writing ---- */
@@ -156,16 +156,16 @@ enum store_rc fs_encode_index(struct file_store *fs, struct byte_buf *out)
     return rc;
 }
 
-enum store_rc fs_write_at_close(struct file_store *fs, const char *name, slice bytes)
+enum store_rc fs_replace_file_while_closing(struct file_store *fs, const char *name, slice bytes)
 {
     char path[DISK_PATH_MAX];
     files_path(path, fs->msgs, name);
-    return fs_may_defer_fsyncs_to_server_stop(fs) && bytes.len <= EDITED_MAX
+    return fs_may_defer_final_fsyncs(fs) && bytes.len <= EDITED_MAX
                ? files_rc(storage_put_later(fs->host.port, path, bytes))
                : files_write(fs->host.disk, path, bytes, fs->msgs);
 }
 
-bool fs_may_defer_fsyncs_to_server_stop(const struct file_store *fs)
+bool fs_may_defer_final_fsyncs(const struct file_store *fs)
 {
     return storage_is_stopping(fs->host.port) && !storage_is_scarce(storage_of(fs->host.port));
 }
@@ -176,7 +176,7 @@ enum store_rc fs_write_index(struct file_store *fs)
     upkeep_cancel_index(fs);
     enum store_rc rc = fs_encode_index(fs, &out);
     if (rc == STORE_OK && out.len > 0)
-        rc = fs_write_at_close(fs, "index.db", buf_view(&out));
+        rc = fs_replace_file_while_closing(fs, "index.db", buf_view(&out));
     if (rc == STORE_OK && out.len > 0) {
         fs->index_stale = false;
         fs->index_on_disk = true;
@@ -432,7 +432,7 @@ static int find_file(struct block *b)
 static void report_lost(const struct block *b)
 {
     uint64_t first, last, bytes = b->bytes;
-    for (uint64_t from = b->first; block_live_range(b, from, &first, &last); from = last + 1) {
+    for (uint64_t from = b->first; block_find_live_range(b, from, &first, &last); from = last + 1) {
         fs_add_lost(b->fs, first, last, bytes);
         bytes = 0;
     }

@@ -115,9 +115,9 @@ static size_t begin_tail(struct store_cache *c, struct block *b, size_t n)
     return n > TAIL_IMAGE_CAPACITY || !cache_affords(c, TAIL_IMAGE_CAPACITY) ? n : TAIL_IMAGE_CAPACITY;
 }
 
-/* Starts large after a large block, or a busy stream would copy the buffer at each doubling. `sealed` is the
- * previous block, and `n` the size of the first write. */
-static size_t initial_buffer_size_of_next_block(const struct block *sealed, size_t n)
+/* After a large block, the next buffer starts large, so that a busy stream does not copy it at each doubling.
+ * `sealed` is the previous block, and `n` the size of the first write. */
+static size_t initial_block_buffer_size(const struct block *sealed, size_t n)
 {
     const struct image *m = sealed->image;
     const struct store_cache *c = sealed->fs->host.cache;
@@ -137,7 +137,7 @@ static enum store_rc make_room(struct file_store *fs, size_t n, struct block **o
         enum store_rc rc = fs_new_block(fs);
         if (rc != STORE_OK)
             return rc;
-        room = initial_buffer_size_of_next_block(b, n);
+        room = initial_block_buffer_size(b, n);
         /* The new block gets a draft (a summary that is built during the appends) only if the sealed block
          * has kept most of its messages. Otherwise the new block is likely to be compacted, which discards
          * the draft. */

@@ -5,9 +5,9 @@
 
 #include <errno.h>
 
-/* Replaces the block's file by a copy. A missing file is reported elsewhere. On a full disk the store
- * opens all the same, so that it can be emptied. With a sync interval no journal has the block's bytes, so
- * the store then takes no messages until the copy is made. */
+/* Replaces the block's file by a copy, because its fsync may have failed. A missing file or a full disk is no
+ * error here, so that the store can open and be emptied. With a sync interval the journal lacks the block's
+ * bytes, so a store on a full disk accepts no messages until the copy is made. */
 static enum store_rc replace_block_by_copy(struct file_store *fs, uint32_t block)
 {
     enum store_rc rc = fs_renew_block(fs, block, UINT64_MAX);

@@ -65,7 +65,7 @@ static void note_new_file(struct block *b, uint64_t size, bool compressed)
     b->fs->inventory.due = true;
     b->new_name = true;
     b->reserved = 0;
-    places_close_cached_block_file(&b->places);
+    places_close_block_file(&b->places);
     if (b->file != NULL)
         storage_file_release(b->file);
     b->file = NULL;

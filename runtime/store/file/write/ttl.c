@@ -38,7 +38,7 @@ void fs_encode_ttls(struct file_store *fs, struct byte_buf *out)
     side_put_head(out, fs->ttl.count, fs->last + 1);
     for (size_t i = 0; i < fs->ttl.count; i++)
         side_put_ttl(out, fs->ttl.items[i].at, fs->ttl.items[i].seq);
-    index_seal(&fs->keys, &fs->host, out);
+    index_file_encrypt(&fs->keys, &fs->host, out);
 }
 
 static enum store_rc write_ttls(struct file_store *fs)
@@ -52,7 +52,7 @@ static enum store_rc write_ttls(struct file_store *fs)
                               files_read(fs->host.disk, path, b.len, &there) == STORE_OK &&
                               slice_eq(buf_view(&there), buf_view(&b));
     if (rc == STORE_OK && !is_unchanged)
-        rc = fs_write_at_close(fs, "thw.db", buf_view(&b));
+        rc = fs_replace_file_while_closing(fs, "thw.db", buf_view(&b));
     return rc;
 }
 
@@ -85,7 +85,7 @@ static enum store_rc read_ttls(struct file_store *fs, uint64_t *stamp)
     if (rc == STORE_NOT_FOUND || rc == STORE_OK) {
         struct side_reader r;
         (void)index_file_decrypt(&fs->keys,
-                                 &b); /* An unreadable file is emptied, and so counts as damaged. */
+                                 &b); /* On failure the buffer is emptied, which counts as damage. */
         enum side_fault f = rc == STORE_OK ? side_open(&r, buf_view(&b)) : SIDE_SHORT;
         bool present = rc == STORE_OK;
         int64_t expires;

@@ -69,10 +69,10 @@ enum store_rc fs_tombstone(struct file_store *, uint64_t seq, int64_t ts);
 /* Writes the records for the removals that are not recorded yet: one floor (a tombstone for all sequences up
  * to its own) and single tombstones. After a failure the rest stays unrecorded. */
 enum store_rc fs_record_removals(struct file_store *);
-/* [any thread] Adds the sequences of older blocks that the tombstones in a block's content name. */
+/* [any thread] Adds to `all` the sequences in older blocks that this block's tombstones delete. */
 void tombstones_collect(slice plain, struct seqset *all);
-/* These find the tombstones that are still needed, among `all` or in the block's whole content. The caller
- * frees out->seqs. */
+/* These find the block's tombstones that are still needed. The first searches `all`, and the second the
+ * block's whole content, `plain`. The caller frees out->seqs. */
 void fs_find_needed(const struct block *, const struct seqset *all, struct needed_tombstones *out);
 void fs_find_needed_in(const struct block *, slice plain, struct needed_tombstones *out);
 bool tombstone_is_needed(const struct needed_tombstones *, const struct record *);
@@ -124,7 +124,7 @@ enum store_rc fs_renew_block(struct file_store *, uint32_t number, uint64_t size
 /* Calls fs_renew_block for all blocks whose background fsync has failed. It does nothing while a job is in
  * flight. */
 enum store_rc fs_renew_suspects(struct file_store *);
-/* Copies the blocks that the start could not copy, if the disk has room now. */
+/* Replaces the blocks in `unrenewed` by copies, if the disk has room for that now. */
 void fs_copy_blocks_with_failed_fsync(struct file_store *);
 /* Waits until the store has no job in flight. */
 enum store_rc fs_wait_idle(struct file_store *);
@@ -270,10 +270,10 @@ enum store_rc fs_write_index(struct file_store *);
 /* Encodes the bytes that fs_write_index would write. There are none if the file is current, or if the store
  * had to be reloaded. */
 enum store_rc fs_encode_index(struct file_store *, struct byte_buf *out);
-/* True while the server stops (store/storage_stop.h), except on a full disk, where the journal may fail. */
-bool fs_may_defer_fsyncs_to_server_stop(const struct file_store *);
-/* Replaces a file in msgs/ for a store that closes. The file is durable when the server has stopped. */
-enum store_rc fs_write_at_close(struct file_store *, const char *name, slice bytes);
+/* Returns true if the server is stopping (store/storage_stop.h) and disk space is not scarce. */
+bool fs_may_defer_final_fsyncs(const struct file_store *);
+/* Replaces a file in msgs/ while the store closes. The file is durable by the end of the server's stop. */
+enum store_rc fs_replace_file_while_closing(struct file_store *, const char *name, slice bytes);
 bool fs_index_is_large(const struct file_store *);
 /* Queues index.db as the next file to unlink. Call it before removing blocks that the file may name. */
 void fs_drop_index(struct file_store *);

@@ -1,4 +1,5 @@
-/* Turns a load and the command line into traffic. Each benchmark has a stream and subjects of its own. */
+/* Builds a benchmark's traffic from its type and the flags. Each benchmark has its own stream and subjects.
+ */
 #include "server/commands/cli/api.h"
 #include "server/commands/cli/arguments.h"
 #include "server/commands/cli/bench/bench_private.h"

@@ -320,7 +320,7 @@ struct measurement traffic_run(const struct traffic *t)
     bench.count = t->senders + t->receivers;
     bench.clients = cli_alloc(bench.count * sizeof *bench.clients);
     bench.fds = cli_alloc(bench.count * sizeof *bench.fds);
-    /* The command's main connection would leave the server's PINGs without a reply during the load. */
+    /* Close the main connection, because nothing would answer the server's PINGs during the benchmark. */
     connection_close();
     open_clients();
     if (t->rate > 0) /* The default lets a timer be 50 microseconds late. */

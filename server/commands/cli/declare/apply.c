@@ -121,19 +121,18 @@ static void send_config(const struct item *item)
     }
     if (creates)
         api_check(put_stream(item, "CREATE",
-                             stream_config_for_creation(stream_config_before_sealing(item->wanted))),
+                             stream_drop_stale_mirror_direct(stream_config_undo_sealing(item->wanted))),
                   what);
-    /* The Go server validates the configuration as an unsealed stream's, and sets the discard policy itself.
-     */
+    /* Send the settings from before the sealing, with only `sealed` added. The Go server validates them
+     * first, and then makes the changes that sealing implies. */
     if (json_get_bool(item->wanted, "sealed") && !json_get_bool(item->info, "config.sealed"))
-        api_check(
-            put_stream(item, "UPDATE",
-                       json_set(stream_config_before_sealing(item->wanted), "sealed", SLICE_LIT("true"))),
-            what);
+        api_check(put_stream(item, "UPDATE",
+                             json_set(stream_config_undo_sealing(item->wanted), "sealed", SLICE_LIT("true"))),
+                  what);
     else if (!creates)
         api_check(put_stream(item, "UPDATE", item->wanted), what);
-    if (copies_promotion_needs_republish(json_get(item->info, "config"), item->wanted))
-        (void)adopt_promoted_mirror_entries(item->stream);
+    if (copies_must_republish_former_mirror(json_get(item->info, "config"), item->wanted))
+        (void)adopt_move_entries_to_own_subjects(item->stream);
 }
 
 static void take_step(const struct item *item)

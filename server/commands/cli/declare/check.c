@@ -34,7 +34,7 @@ slice item_wanted(const struct item *item, slice declared)
 {
     slice before = item_present_config(item);
     slice config = item->info.len == 0 ? item_new_config(item, declared) : item_merge(before, declared);
-    config = copies_add_subjects_on_promotion(before, config);
+    config = copies_add_subjects_if_mirror_ends(before, config);
     int64_t age = json_get_int(declared, "max_age");
     if (age > 0 && age < json_get_int(config, "duplicate_window") &&
         json_get(declared, "duplicate_window").len == 0)

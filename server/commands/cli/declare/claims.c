@@ -23,7 +23,8 @@ static bool is_counted(const void *claim, [[maybe_unused]] const void *ctx)
     return ((const struct claim *)claim)->is_counted;
 }
 
-/* The counts of two consumers add up only if their filters do not overlap, so the larger one is taken. */
+/* Returns a lower bound of the messages within `filters` that durable consumers still need. Consumers with
+ * overlapping filters may need the same messages, so of those only the one that needs the most is counted. */
 int64_t min_messages_needed_by_consumers(slice consumers, slice filters)
 {
     struct claim *all = cli_alloc((json_item_count(consumers) + 1) * sizeof *all);

@@ -15,7 +15,7 @@ struct config_kind {
     const struct stream_config *(*find)(void *ctx, slice name); /* as in struct stream_rules; may be NULL */
 };
 
-/* A smaller duration without a unit is probably meant as seconds, and is refused. */
+/* A duration without a unit is in ns. One below this value is refused, because it probably means seconds. */
 #define CONFIG_PLAIN_DURATION_MIN (NS_PER_SECOND / 1000)
 
 /* ---- config.c ---- */

@@ -8,8 +8,9 @@
 
 enum { CONFIG_MAX = 8 << 20 };
 
-/* Go matches keys in any letter case, and so do servers and the `nats` tool. */
-static const struct codec_json_field *field_in_any_case(const struct codec_json_table *table, slice key)
+/* Finds a field regardless of letter case, as Go's JSON decoder does in servers and in the `nats` tool. */
+static const struct codec_json_field *find_field_ignoring_case(const struct codec_json_table *table,
+                                                               slice key)
 {
     const char *text = cli_str(key);
     for (size_t i = 0; i < table->count; i++) {
@@ -56,7 +57,7 @@ static slice validate_and_convert_object(const struct codec_json_table *table, s
     struct json_list unknown = json_list_new();
     slice known = SLICE_LIT("{}");
     for (struct json_walk w = json_walk_of(object); json_next(&w);) {
-        const struct codec_json_field *f = field_in_any_case(table, w.key);
+        const struct codec_json_field *f = find_field_ignoring_case(table, w.key);
         if (f != nullptr)
             known = json_set_key(known, slice_str(f->name), validate_and_convert_value(f, w.value));
         else if (config_value_is_unset(json_format(w.value, 0)))

@@ -6,11 +6,12 @@
 
 #include "server/commands/cli/cli.h"
 
-/* Return the file's configuration, or `otherwise` without the flag. The file may be an asset's whole info.
- * Keys get the API's spelling. An unknown member with a zero or empty value is dropped with a warning; any
- * other is left to the server, which may be newer than this program. */
+/* Returns the configuration in the --config file, or `otherwise` without that flag. The file may hold a whole
+ * info response. Keys are converted to the API's spelling. An unknown key is dropped with a warning if its
+ * value is zero or empty, and otherwise sent, because the server may be newer than this program. */
 slice config_file_read_stream_config(slice otherwise);
-/* A file without an ack policy gets that of `otherwise`, because a server would turn acks off. */
+/* Does the same for a consumer. If the file has no ack policy, the result takes the one in the configuration
+ * `otherwise`, because the server's default is no acks. */
 slice config_file_read_consumer_config(slice otherwise);
 
 #endif

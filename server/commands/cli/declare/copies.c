@@ -10,7 +10,7 @@
 
 /* ---- naming and asking origins ---- */
 
-slice copies_parse_origin(slice text)
+slice copies_origin_argument_to_json(slice text)
 {
     if (json_is_object(text))
         return text;
@@ -23,7 +23,7 @@ slice copies_parse_origin(slice text)
 static slice parse_origin_flag(const char *text, const char *prefix)
 {
     const bool is_whole = text[0] == '{' || slice_starts(slice_str(text), slice_str(prefix));
-    return copies_parse_origin(cli_format("%s%s", is_whole ? "" : prefix, text));
+    return copies_origin_argument_to_json(cli_format("%s%s", is_whole ? "" : prefix, text));
 }
 
 slice copies_apply_mirror_and_source_flags(slice config, const char *prefix)
@@ -69,7 +69,7 @@ static struct bucket bucket_of(slice stream)
     return (struct bucket){kind, bucket_name_is_valid(name) ? name : nullptr};
 }
 
-/* Returns the name of the source's bucket, or nullptr unless both are buckets of one kind. */
+/* Returns the origin's bucket name, or nullptr unless the origin is a bucket of the same kind as `own`. */
 static const char *origin_bucket_name(struct bucket own, slice source)
 {
     const struct bucket origin = bucket_of(json_get_text(source, "name"));
@@ -83,7 +83,7 @@ static bool has_transforms(slice source)
 
 /* Returns transforms that replace the second token of the source's subjects by this bucket's name. A source
  * without a filter selects all subjects of the bucket `from`, which may be "*". */
-static slice transforms_to_own_bucket_subjects(struct bucket own, slice source, const char *from)
+static slice make_bucket_transforms(struct bucket own, slice source, const char *from)
 {
     const char *root = own.kind == BUCKET_KV ? "$KV" : "$O";
     slice filter = json_get_text(source, "filter_subject");
@@ -110,28 +110,28 @@ static bool is_same_origin(slice a, slice b)
            slice_eq(json_get_text(a, "external.api"), json_get_text(b, "external.api"));
 }
 
-/* Returns the `src` of the first transform, or an empty slice. */
-static slice first_transform_source_subject(slice transforms)
+static slice get_first_transform_src(slice transforms)
 {
     struct json_walk w = json_walk_of(transforms);
     return json_next(&w) ? json_get_text(w.value, "src") : SLICE_EMPTY;
 }
 
-bool copies_mirror_has_origin_subjects(slice config)
+bool copies_is_untransformed_bucket_mirror(slice config)
 {
     const struct bucket own = bucket_of(json_get_text(config, "name"));
     const char *origin = origin_bucket_name(own, json_get(config, "mirror"));
     return origin != nullptr && strcmp(origin, own.name) != 0 && !has_transforms(json_get(config, "mirror"));
 }
 
-/* Returns the source with the transform that the bucket needs. `present` lists its existing origins. */
-static slice source_with_bucket_transform(struct bucket own, slice source, bool is_mirror, slice present,
-                                          copies_lookup lookup)
+/* Returns `source` with a transform from the origin bucket's subjects to those of the bucket `own`, if it
+ * needs one. `present` lists the bucket's current sources. */
+static slice add_bucket_transform(struct bucket own, slice source, bool is_mirror, slice present,
+                                  copies_lookup lookup)
 {
     const char *origin = origin_bucket_name(own, source);
     if (origin == nullptr || json_get(source, "subject_transforms").len > 0)
         return source;
-    const slice any = first_transform_source_subject(transforms_to_own_bucket_subjects(own, source, "*"));
+    const slice any = get_first_transform_src(make_bucket_transforms(own, source, "*"));
     bool takes_any = false;
     for (struct json_walk w = json_walk_of(present); json_next(&w);) {
         if (!is_same_origin(source, w.value))
@@ -139,14 +139,14 @@ static slice source_with_bucket_transform(struct bucket own, slice source, bool 
         if (!has_transforms(w.value) &&
             slice_eq(json_get_text(source, "filter_subject"), json_get_text(w.value, "filter_subject")))
             return source;
-        takes_any = takes_any ||
-                    slice_eq(first_transform_source_subject(json_get(w.value, "subject_transforms")), any);
+        takes_any =
+            takes_any || slice_eq(get_first_transform_src(json_get(w.value, "subject_transforms")), any);
     }
-    takes_any = takes_any || copies_mirror_has_origin_subjects(lookup(source));
+    takes_any = takes_any || copies_is_untransformed_bucket_mirror(lookup(source));
     if (!takes_any && (strcmp(origin, own.name) == 0 || (is_mirror && own.kind == BUCKET_KV)))
         return source;
     return json_set(json_set(source, "filter_subject", SLICE_EMPTY), "subject_transforms",
-                    transforms_to_own_bucket_subjects(own, source, takes_any ? "*" : origin));
+                    make_bucket_transforms(own, source, takes_any ? "*" : origin));
 }
 
 slice copies_add_bucket_transforms(const char *stream, slice before, slice config, copies_lookup lookup)
@@ -154,37 +154,37 @@ slice copies_add_bucket_transforms(const char *stream, slice before, slice confi
     const struct bucket own = bucket_of(slice_str(stream));
     const slice mirror = json_get(config, "mirror"), old_mirror = json_get(before, "mirror");
     struct json_list all = json_list_new();
-    /* A mirror cannot be changed, so an existing one is rewritten only to restore the form of its filter. */
+    /* An existing mirror cannot change. But if its `filter_subject` was turned into a transform at its
+     * creation, the same is done here, so that `config` compares equal to the stored configuration. */
     if (json_item_count(mirror) > 0 && (old_mirror.len == 0 || json_get(mirror, "filter_subject").len > 0))
         config = json_set(
             config, "mirror",
-            source_with_bucket_transform(own, mirror, true, cli_format("[%.*s]", CLI_S(old_mirror)), lookup));
+            add_bucket_transform(own, mirror, true, cli_format("[%.*s]", CLI_S(old_mirror)), lookup));
     for (struct json_walk w = json_walk_of(json_get(config, "sources")); json_next(&w);)
-        json_list_add(&all,
-                      source_with_bucket_transform(own, w.value, false, json_get(before, "sources"), lookup));
+        json_list_add(&all, add_bucket_transform(own, w.value, false, json_get(before, "sources"), lookup));
     return all.count > 0 ? json_set(config, "sources", json_list_end(&all)) : config;
 }
 
-static slice source_with_explicit_transforms(struct bucket own, slice source)
+static slice disable_default_bucket_transform(struct bucket own, slice source)
 {
     return origin_bucket_name(own, source) == nullptr || has_transforms(source)
                ? source
                : json_set(source, "subject_transforms", SLICE_LIT("[]"));
 }
 
-slice copies_add_empty_transform_lists(const char *stream, slice config)
+slice copies_disable_default_transforms(const char *stream, slice config)
 {
     const struct bucket own = bucket_of(slice_str(stream));
     struct json_list all = json_list_new();
-    config = json_set(config, "mirror", source_with_explicit_transforms(own, json_get(config, "mirror")));
+    config = json_set(config, "mirror", disable_default_bucket_transform(own, json_get(config, "mirror")));
     for (struct json_walk w = json_walk_of(json_get(config, "sources")); json_next(&w);)
-        json_list_add(&all, source_with_explicit_transforms(own, w.value));
+        json_list_add(&all, disable_default_bucket_transform(own, w.value));
     return all.count > 0 ? json_set(config, "sources", json_list_end(&all)) : config;
 }
 
 /* ---- promotion ---- */
 
-slice copies_add_subjects_on_promotion(slice before, slice after)
+slice copies_add_subjects_if_mirror_ends(slice before, slice after)
 {
     const struct bucket own = bucket_of(json_get_text(before, "name"));
     if (origin_bucket_name(own, json_get(before, "mirror")) == nullptr || json_get(after, "mirror").len > 0 ||
@@ -193,10 +193,10 @@ slice copies_add_subjects_on_promotion(slice before, slice after)
     return json_set(after, "subjects", json_get(bucket_config(own.kind, own.name), "subjects"));
 }
 
-bool copies_promotion_needs_republish(slice before, slice after)
+bool copies_must_republish_former_mirror(slice before, slice after)
 {
     const struct bucket own = bucket_of(json_get_text(before, "name"));
-    return copies_mirror_has_origin_subjects(before) && json_get(after, "mirror").len == 0 &&
+    return copies_is_untransformed_bucket_mirror(before) && json_get(after, "mirror").len == 0 &&
            !json_get_bool(after, "sealed") &&
            json_item_count(subjects_outside(json_get(bucket_config(own.kind, own.name), "subjects"),
                                             json_get(after, "subjects"))) == 0;

@@ -106,7 +106,7 @@ struct item **declared_read(struct item **end, const char *path);
 /* Compares the declared streams with the server and checks each change. Returns the steps, which `next_step`
  * links. */
 struct item *declared_plan(struct item *streams);
-/* Assesses the step again with its stream's present info. True if it destroys more than was confirmed. */
+/* Recomputes the step's risks from the stream's info. Returns whether they exceed what the user accepted. */
 bool declared_risks_have_grown(struct item *step, slice info);
 /* Returns the server's streams that the file does not have. Call it after declared_plan. */
 const struct item *declared_omitted(void);

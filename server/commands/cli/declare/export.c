@@ -31,7 +31,7 @@ static slice without_state(const struct item *item, const struct config_kind *ki
         if (unknown || slice_eq_str(w.key, "pause_until") || slice_eq_str(w.value, "null"))
             config = json_set_key(config, w.key, SLICE_EMPTY);
     }
-    /* A local mirror's mirror_direct follows its origin's setting, and a promoted mirror's has no effect. */
+    /* mirror_direct matters only for an external mirror. A local mirror takes it from its origin. */
     if (json_get(config, "mirror.external").len == 0)
         config = json_set(config, "mirror_direct", SLICE_EMPTY);
     return json_set(config, "metadata." TIER_RECOVER_KEY, SLICE_EMPTY);
@@ -60,7 +60,7 @@ static slice block_of(const struct item *item, const struct config_kind *kind, s
         slice fewer = json_set_key(declared, w.key, SLICE_EMPTY);
         declared = declared_fields_give_config(item, kind, fewer, config) ? fewer : declared;
     }
-    declared = copies_add_empty_transform_lists(item->stream, declared);
+    declared = copies_disable_default_transforms(item->stream, declared);
     for (struct json_walk w = json_walk_of(config_readable(config_table(kind), declared)); json_next(&w);)
         block = json_set_key(block, item_key_of(item->kind, w.key), w.value);
     return block;
@@ -147,8 +147,7 @@ static slice omit_limits_that_consumers_exceed(const struct item *s, slice confi
 
 /* An update can raise the origin's max_msg_size above that of its mirror or source. A server refuses to
  * create such a mirror or source, so the export leaves the limit out. */
-static slice omit_max_msg_size_below_origin(const struct item *s, slice config,
-                                            const struct json_index *sizes)
+static slice omit_too_small_max_msg_size(const struct item *s, slice config, const struct json_index *sizes)
 {
     const slice mirror = json_get(config, "mirror");
     const int64_t own = json_get_int(config, "max_msg_size");
@@ -164,14 +163,14 @@ static slice omit_max_msg_size_below_origin(const struct item *s, slice config,
     return config;
 }
 
-/* `sizes` has the max_msg_size of each stream. */
+/* Exports a stream and its consumers. `sizes` has each stream's max_msg_size, to look up its origins'. */
 static void export_stream(const struct listed *stream, const struct json_index *sizes)
 {
     const char *name = cli_str(stream->name);
     const struct item s = item_of_stream(name);
     const struct listed *consumers = sorted(item_infos(name), "durable_name");
     const slice config = omit_limits_that_consumers_exceed(
-        &s, omit_max_msg_size_below_origin(&s, stream->config, sizes), consumers);
+        &s, omit_too_small_max_msg_size(&s, stream->config, sizes), consumers);
     for (const struct listed *c = consumers; c->name.len > 0; c++) {
         if (!is_exported(c))
             continue;

@@ -80,7 +80,7 @@ static slice dead_letter_subject(slice config)
     return json_get_text(json_get_key(json_get(config, "metadata"), SLICE_LIT("midge.dead_letter")), "");
 }
 
-static slice dead_letter_pattern(slice subject)
+static slice key_placeholder_to_wildcard(slice subject)
 {
     const char *text = cli_str(subject), *key = strstr(text, "{{key}}");
     return key != NULL ? cli_format("%.*s>", (int)(key - text), text) : subject;
@@ -103,12 +103,13 @@ void mistakes_of_consumer(slice title, slice info, slice after, slice stream,
             cli_note("warning: %.*s: the filter %.*s matches none of the stream's subjects", CLI_S(title),
                      CLI_S(json_get_text(w.value, "")));
     }
-    if (dead.len > 0 && !slice_eq(dead, dead_letter_subject(before)) && !is_stored(dead_letter_pattern(dead)))
+    if (dead.len > 0 && !slice_eq(dead, dead_letter_subject(before)) &&
+        !is_stored(key_placeholder_to_wildcard(dead)))
         cli_note("warning: %.*s: no stream of this account takes the dead-letter subject %.*s", CLI_S(title),
                  CLI_S(dead));
 }
 
-/* Returns the items of a list request, as far as the user may send it. */
+/* Returns the items of all pages of an API list request, or none if the user lacks the permission. */
 static slice request_api_list_if_permitted(slice suffix, const char *member)
 {
     struct json_list all = json_list_new();
@@ -123,7 +124,7 @@ static slice request_api_list_if_permitted(slice suffix, const char *member)
     return json_list_end(&all);
 }
 
-static bool overlaps(slice pattern, slice subjects)
+static bool overlaps_any_subject(slice pattern, slice subjects)
 {
     return json_item_count(subjects_apart(json_push(SLICE_EMPTY, json_of_text(pattern)), subjects)) == 0;
 }
@@ -147,9 +148,9 @@ void mistakes_warn_of_unstored_dead_letters(slice title, slice before, slice aft
              json_next(&c);) {
             const slice dead =
                 dead_letter_subject(plan != NULL ? plan->config_of(c.value) : json_get(c.value, "config"));
-            const slice pattern = dead_letter_pattern(dead);
+            const slice pattern = key_placeholder_to_wildcard(dead);
             if (dead.len > 0 && slice_eq(dead, dead_letter_subject(json_get(c.value, "config"))) &&
-                overlaps(pattern, lost) && !overlaps(pattern, kept) &&
+                overlaps_any_subject(pattern, lost) && !overlaps_any_subject(pattern, kept) &&
                 (plan == NULL || !plan->is_stored(pattern)))
                 cli_note("warning: %.*s: no stream would take %.*s, the dead-letter subject of consumer %.*s "
                          "> %.*s",

@@ -16,13 +16,13 @@ void mistakes_of_ack_wait(slice title, slice declared, slice after);
 void mistakes_of_consumer(slice title, slice info, slice after, slice stream,
                           bool (*is_stored)(slice subject));
 
-/* The other changes that are made together with that of a stream. */
+/* Describes the other changes that are applied together with a stream's change. */
 struct mistakes_plan {
     bool (*is_stored)(slice subject);
     slice (*config_of)(slice consumer_info); /* Returns the consumer's configuration after the changes. */
 };
-/* Warns of each consumer whose dead letters the stream takes now, and no stream would take afterwards. `plan`
- * is NULL if nothing else changes. It examines all consumers that the user may list. */
+/* Warns of each consumer whose dead letters this stream stores now, but no stream would store after the
+ * change. `plan` is NULL if nothing else changes. Examines all consumers that the user may list. */
 void mistakes_warn_of_unstored_dead_letters(slice title, slice before, slice after,
                                             const struct mistakes_plan *plan);
 /* Queries the server whether a stream stores the subject. Returns true if the query fails. */

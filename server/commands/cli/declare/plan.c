@@ -261,7 +261,7 @@ bool declared_risks_have_grown(struct item *step, slice info)
         step->kind == ITEM_CONSUMER
             ? risks_of_consumer(&step->changes, info, json_get_text(stream->changes.after, "retention"))
             : risks_of_planned_stream(&step->changes, info, planned_filters);
-    return risks_have_grown(&confirmed, &step->risks, item_title(step));
+    return risks_exceed_confirmed(&confirmed, &step->risks, item_title(step));
 }
 
 struct item *declared_plan(struct item *declared)

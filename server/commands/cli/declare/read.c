@@ -107,10 +107,10 @@ static slice metadata_of(const struct cfg_value *v, slice key)
 static slice block_of(const struct codec_json_table *, const struct cfg_value *, slice key, struct item *);
 
 /* Converts a value or list element to JSON. An origin may be written as NAME or NAME@DOMAIN. */
-static slice element_of(const struct codec_json_field *f, const struct cfg_value *v, slice key)
+static slice element_to_json(const struct codec_json_field *f, const struct cfg_value *v, slice key)
 {
     if (f->table == &stream_source_table && v->type == CFG_STRING)
-        return copies_parse_origin(v->string);
+        return copies_origin_argument_to_json(v->string);
     if (f->table != NULL)
         return block_of(f->table, v, key, NULL);
     return f->type == CODEC_JSON_T_INTS ? number_of(f, v, key) : text_of(v, key);
@@ -151,7 +151,7 @@ static slice value_of(const struct codec_json_field *f, const struct cfg_value *
     case CODEC_JSON_T_INTS:
     case CODEC_JSON_T_OBJECTS:
         for (size_t i = 0; i < (v->type == CFG_LIST ? v->list->count : 1); i++)
-            json_list_add(&list, element_of(f, v->type == CFG_LIST ? v->list->items[i] : v, key));
+            json_list_add(&list, element_to_json(f, v->type == CFG_LIST ? v->list->items[i] : v, key));
         return json_list_end(&list);
     case CODEC_JSON_T_CUSTOM:
         if (!f->read(text_of(v, key), cli_alloc(f->size), &(struct codec_arena){0}))
@@ -159,7 +159,7 @@ static slice value_of(const struct codec_json_field *f, const struct cfg_value *
                      CLI_S(v->string), CLI_S(allowed_words(f)));
         return text_of(v, key);
     default:
-        return element_of(f, v, key);
+        return element_to_json(f, v, key);
     }
 }
 

@@ -67,7 +67,7 @@ static void add_to_removed_message_count(struct risks *r, int64_t messages)
     r->removed = api_sum(r->removed, messages);
 }
 
-/* With discard new, max_msgs and max_bytes remove nothing, however much the stream has. */
+/* With discard new, a lowered max_msgs or max_bytes removes nothing, but can make the stream refuse. */
 static void add_risks_of_refused_publishes(struct risks *r, const struct config_changes *c, slice info)
 {
     const long long messages = json_get_int(info, "state.messages"),
@@ -107,12 +107,12 @@ static void add_eviction_risks(struct risks *r, const struct config_changes *c, 
 }
 
 /* Returns a text such as "12" or "up to 12" for the messages that are older than `age`. */
-static slice describe_count_of_older_messages(struct risks *r, slice info, int64_t age)
+static slice format_count_of_older_messages(struct risks *r, slice info, int64_t age)
 {
     const int64_t messages = json_get_int(info, "state.messages"), now = json_get_time(info, "ts");
     if (messages <= 0 || now - json_get_time(info, "state.first_ts") < age)
         return SLICE_LIT("0");
-    /* The server's clock decides, and it may differ from ours. */
+    /* `now` is the server's time, because the local clock may differ. */
     char time[TIME_TEXT_MAX];
     const slice reply = api_optional(
         api_subject(cli_format("STREAM.MSG.GET.%.*s", CLI_S(json_get_text(info, "config.name")))),
@@ -120,7 +120,7 @@ static slice describe_count_of_older_messages(struct risks *r, slice info, int64
     const int64_t kept = json_get_int(reply, "message.seq"),
                   span = kept > 0 ? excess(kept, json_get_int(info, "state.first_seq")) : messages,
                   count = span < messages ? span : messages;
-    /* A message's own TTL can outlast max_age, and so can an unfinished job of a queue. */
+    /* A message with its own TTL, or an unfinished job of a work queue, can outlast max_age. */
     const bool is_exact =
         (kept > 0 ? json_get_int(info, "state.num_deleted") == 0 : api_error(reply) == API_NO_MESSAGE) &&
         has_word(info, "config.retention", "limits") && !json_get_bool(info, "config.allow_msg_ttl");
@@ -138,7 +138,7 @@ static void add_limit_risks(struct risks *r, const struct config_changes *c, sli
     const int64_t age = json_get_int(c->after, "max_age");
     (has_word(c->after, "discard", "new") ? add_risks_of_refused_publishes : add_eviction_risks)(r, c, info);
     if (is_lowered(c, "max_age")) {
-        const slice older = describe_count_of_older_messages(r, info, age);
+        const slice older = format_count_of_older_messages(r, info, age);
         add_risk(r, RISK_REMOVES,
                  "max_age removes %.*s of its %lld messages now, and each at the age of %.*s", CLI_S(older),
                  messages, CLI_S(output_duration(age)));
@@ -286,9 +286,9 @@ static int64_t remainder_of(int64_t messages, int64_t claimed)
     return messages > claimed ? messages - claimed : 0;
 }
 
-/* Returns at most how many messages the source takes from a queue although no consumer waits for them.
- * `planned` may be NULL. */
-static long long count_unclaimed(slice source, slice origin, risks_planned_filters planned)
+/* Returns at most how many messages the source's acks remove from its origin, a work queue or interest
+ * stream. `planned`, which may be NULL, gives the filters that the origin's other consumers will have. */
+static long long count_messages_taken_by_source(slice source, slice origin, risks_planned_filters planned)
 {
     const slice name = json_get_text(source, "name"), own = patterns_of(source, false);
     const slice filters =
@@ -325,7 +325,8 @@ static bool may_hold_sourced_messages(slice info, slice source, slice origin)
     return false;
 }
 
-/* An earlier source of the same origin may have stored the same messages under other subjects. */
+/* Returns whether one of the stream's current sources may have copied the same messages from that origin
+ * already, and stored them under other subjects because of a transform. */
 static bool may_store_origin_messages_twice(slice info, slice source, slice origin)
 {
     const slice filters = patterns_of(source, false);
@@ -372,8 +373,8 @@ static void add_new_source_risks(struct risks *r, const struct config_changes *c
           name = json_get_text(source, "name");
     bool known = origin.len > 0 && api_error(origin) == 0;
     long long held = json_get_int(info, "state.messages"), offered = json_get_int(origin, "state.messages");
-    /* Only a limit on the message count is a risk here. Limits on size or age are usual for a stream that is
-     * created before its origin is reachable, and discard nothing soon. */
+    /* Only max_msgs counts as a risk here. Limits on size or age are common on a stream that is created
+     * before its origin is reachable, and rarely discard anything soon. */
     const bool counts = overflows(c->after, INT64_MAX, 0);
     if (!known && !replaces && api_error(origin) != API_STREAM_NOT_FOUND)
         add_risk(
@@ -388,7 +389,7 @@ static void add_new_source_risks(struct risks *r, const struct config_changes *c
                                   api_sum(load->bytes, json_get_int(origin, "state.bytes"))}
                   : (struct load){INT64_MAX, INT64_MAX};
     bool full = overflows(c->after, load->messages, load->bytes);
-    long long unclaimed = is_queue(origin) ? count_unclaimed(source, origin, planned) : 0;
+    long long unclaimed = is_queue(origin) ? count_messages_taken_by_source(source, origin, planned) : 0;
     bool drops = may_drop_unread_messages(c->after, load->messages, load->bytes);
     add_to_removed_message_count(r, unclaimed);
     if (unclaimed > 0)
@@ -472,9 +473,9 @@ static void add_origin_risks(struct risks *r, const struct config_changes *c, sl
                                    !was_mirror && json_index_get(&has_origin, origin_key(w.value)).len == 0);
     }
     const bool has_foreign = json_get(c->after, "mirror").len == 0 &&
-                             copies_mirror_has_origin_subjects(json_get(info, "config")) &&
+                             copies_is_untransformed_bucket_mirror(json_get(info, "config")) &&
                              json_get_int(state, "messages") > 0;
-    if (has_foreign && copies_promotion_needs_republish(json_get(info, "config"), c->after))
+    if (has_foreign && copies_must_republish_former_mirror(json_get(info, "config"), c->after))
         add_risk(r, RISK_FINAL,
                  "its %lld entries are written again under its own name, so they get new revisions, and "
                  "their TTLs begin again",
@@ -682,7 +683,7 @@ void risks_confirm_always(const struct risks *r, slice title, slice action)
     question_confirm("%.*s", CLI_S(action));
 }
 
-bool risks_have_grown(const struct risks *confirmed, const struct risks *now, slice title)
+bool risks_exceed_confirmed(const struct risks *confirmed, const struct risks *now, slice title)
 {
     if ((now->kinds & ~confirmed->kinds) == 0 &&
         now->removed <= api_sum(confirmed->removed, confirmed->removed / 10))

@@ -28,13 +28,13 @@ struct risks {
     /* The summary of the most serious risk, such as "may remove messages", or NULL. */
     const char *headline;
     struct json_list effects; /* objects with a `kind`, and a `text` that says what will happen */
-    int64_t removed;          /* How many messages the changes remove, move or give up; partly estimated. */
+    int64_t removed;          /* An estimate of the messages that the changes remove, move or give up. */
 };
 
 /* `info` is the stream's, or empty for a creation. For a source that changes, this requests the infos of its
  * origin. An origin that does not reply is taken for a stream with limits and any number of messages. */
 struct risks risks_of_stream(const struct config_changes *, slice info);
-/* Like risks_of_stream for a creation. The stream begins with the messages of `state`, which may be empty. */
+/* Returns the risks of creating a stream. For a restore, `state` is the backup's stream state; else empty. */
 struct risks risks_of_new_stream(const struct config_changes *, slice state);
 /* Returns the filters whose jobs the workers of a work queue will take after other changes, as a JSON array.
  * Returns an empty slice if its present consumers decide. */
@@ -52,10 +52,11 @@ struct risks risks_of_reset(slice info, slice stream, int64_t seq);
 /* Returns what a release of the consumer's held messages removes. `retention` is empty if it is unknown. */
 struct risks risks_of_release(slice info, slice retention);
 
-/* Returns whether the risks `now` have a kind that the user has not confirmed, or remove over a tenth more
- * messages, and then says so. The margin lets the prompts end while messages arrive. */
-bool risks_have_grown(const struct risks *confirmed, const struct risks *now, slice title);
-/* Without a terminal, only the kinds of risk in `stops` need a confirmation. */
+/* Returns true, and tells the user, if `now` has a new kind of risk or removes over 10% more messages than
+ * `confirmed`. Without that margin, arriving messages would cause endless prompts. */
+bool risks_exceed_confirmed(const struct risks *confirmed, const struct risks *now, slice title);
+/* Returns whether the risks in `kinds` need a confirmation. With a terminal, or if an environment variable
+ * names another server or user than --context, any risk needs one. Otherwise only those in `stops` do. */
 bool risks_need_confirmation(unsigned kinds, unsigned stops);
 /* Prints a warning for each effect. `title` is a text such as "stream ORDERS". */
 void risks_warn(const struct risks *, slice title);

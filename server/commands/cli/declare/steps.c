@@ -149,7 +149,7 @@ static struct item **order_in_work_queue(struct item **end, const struct item *s
  * mirror cannot be added later, so such a stream has limits retention until then. */
 static slice config_of_prepared(const struct item *s, bool (*is_taken)(slice subject))
 {
-    slice config = stream_config_before_sealing(s->wanted), placeholder = item_placeholder(s);
+    slice config = stream_config_undo_sealing(s->wanted), placeholder = item_placeholder(s);
     if (s->planned.has_mirror || is_taken(placeholder))
         return json_set(config, "retention", SLICE_LIT("\"limits\""));
     for (slice rest = SLICE_LIT("sources subject_transform republish"); rest.len > 0;)

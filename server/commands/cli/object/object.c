@@ -162,9 +162,9 @@ static void run_del(void)
     interrupt_undo_with(NULL);
 }
 
-static void run_adopt(void)
+static void run_adopt_command(void)
 {
-    adopt_command(BUCKET_OBJECTS);
+    adopt_execute_command(BUCKET_OBJECTS);
 }
 
 static void run_seal(void)
@@ -245,7 +245,7 @@ const struct command object_commands[] = {
      NULL},
     {"info show i", "BUCKET [NAME]", run_info, json_flags, NULL, "Show a bucket or an object.", NULL},
     {"del rm", "BUCKET [NAME]", run_del, force_flags, NULL, "Delete an object, or the bucket.", NULL},
-    {"adopt", "BUCKET", run_adopt, force_flags, NULL,
+    {"adopt", "BUCKET", run_adopt_command, force_flags, NULL,
      "Move a promoted mirror's objects from its origin's name to its own.", NULL},
     {"seal", "BUCKET", run_seal, force_flags, NULL, "Make a bucket read-only for good.", NULL},
     {"watch", "BUCKET", run_watch, watch_flags, NULL, "Print the objects, and then each change.", NULL},

@@ -105,8 +105,8 @@ static void send_chunks(FILE *from, const char *path, size_t chunk, uint64_t tot
     upload.record = json_set(record, "digest", json_of_text(object_digest_end()));
 }
 
-/* Fails if a purge or a limit has removed chunks during the upload. A user who may not read the stream's info
- * cannot count them. */
+/* Fails if a purge or a limit has removed chunks during the upload. The check is skipped if the user may not
+ * read the stream's info. */
 static void check_chunks_remain(int64_t began)
 {
     slice subject = object_chunk_subject(operand(0), upload.record);

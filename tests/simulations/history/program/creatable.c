@@ -33,7 +33,7 @@ static void create_consumer(struct catalog_stream *s, const char *name, const st
     struct catalog_consumer *made;
     struct consumer_config config;
     if (consumer_config_read(slice_str(json_show(shown)), true, &config, why))
-        (void)catalog_consumer_put(s, slice_str(name), &config, ACTION_CREATE, false, 0, &made, why);
+        (void)catalog_consumer_upsert(s, slice_str(name), &config, ACTION_CREATE, false, 0, &made, why);
     consumer_config_free(&config);
 }
 
@@ -49,9 +49,9 @@ void creatable_check(struct world *w, const struct json *config)
                                                                     .max_memory = INT64_MAX,
                                                                     .max_storage = INT64_MAX,
                                                                     .has_interest = has_no_interest});
-    catalog_account_set(catalog, SLICE_LIT("A"),
-                        &(struct catalog_limits){.has = {true}, .tier = {JS_ACCOUNT_UNLIMITED}});
-    struct catalog_stream *s = create_stream(catalog_account(catalog, SLICE_LIT("A")),
+    catalog_upsert_account(catalog, SLICE_LIT("A"),
+                           &(struct catalog_limits){.has = {true}, .tier = {JS_ACCOUNT_UNLIMITED}});
+    struct catalog_stream *s = create_stream(catalog_find_account(catalog, SLICE_LIT("A")),
                                              is_consumer ? json_get(view->info, "config") : config, &why);
     if (s != NULL && is_consumer) {
         JSON_EACH (other, view->consumers) {

@@ -94,7 +94,7 @@ static inline void world_log(void *ctx, int level, const char *line)
 
 static inline const struct catalog_stream *world_stream(const struct js_world *w, const struct js_task *t)
 {
-    const struct catalog_account *a = catalog_account(w->meta, t->account);
+    const struct catalog_account *a = catalog_find_account(w->meta, t->account);
     return a == NULL ? NULL : catalog_stream(a, t->stream);
 }
 
@@ -241,7 +241,7 @@ static inline void world_open(struct js_world *w)
 {
     const struct catalog_limits limits = {.has = {true}, .tier = {JS_ACCOUNT_UNLIMITED}};
     world_open_with(w, INT64_MAX, INT64_MAX, "");
-    catalog_account_set(w->meta, SLICE_LIT("A"), &limits);
+    catalog_upsert_account(w->meta, SLICE_LIT("A"), &limits);
 }
 
 static inline void world_close(struct js_world *w)

@@ -97,7 +97,7 @@ static void test_limits(void)
     const struct catalog_limits limits = {.has = {true}, .tier = {{1000, 5000, 3, 4, 50, 600, 4000, false}}};
     struct js_world w;
     world_open_with(&w, 2000, 10000, "hub");
-    catalog_account_set(w.meta, SLICE_LIT("A"), &limits);
+    catalog_upsert_account(w.meta, SLICE_LIT("A"), &limits);
     play(&w, "tests/unit/jetstream/api/js_api_limits.txt");
     world_close(&w);
 }
@@ -120,7 +120,7 @@ static void test_tiers(void)
         .tier = {[1] = {1000, 2000, 2, -1, -1, -1, -1, false}, [3] = {-1, 600, 1, 5, -1, -1, -1, false}}};
     struct js_world w;
     world_open_with(&w, INT64_MAX, INT64_MAX, "");
-    catalog_account_set(w.meta, SLICE_LIT("A"), &limits);
+    catalog_upsert_account(w.meta, SLICE_LIT("A"), &limits);
     play(&w, "tests/unit/jetstream/api/js_api_tiers.txt");
     world_close(&w);
 }

@@ -300,7 +300,7 @@ static void test_offline(void)
     world_open(&w);
     ask(&w, "STREAM.CREATE.S", "{\"name\":\"S\"}");
     CU_ASSERT_TRUE_FATAL(stream_config_copy(&copy, &config));
-    struct catalog_account *a = catalog_account(w.meta, SLICE_LIT("A"));
+    struct catalog_account *a = catalog_find_account(w.meta, SLICE_LIT("A"));
     CU_ASSERT_PTR_NOT_NULL(
         catalog_stream_load(a, &copy, 1, "unsupported - required API level: 9, current API level: 5"));
     CU_ASSERT(

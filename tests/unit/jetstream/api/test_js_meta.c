@@ -97,7 +97,7 @@ static void test_sums(void)
     uint64_t seed = 11;
     js_fail(&failure, JS_ERR_INSUFFICIENT_RESOURCES);
     world_open(&w);
-    const struct catalog_account *a = catalog_account(w.meta, SLICE_LIT("A"));
+    const struct catalog_account *a = catalog_find_account(w.meta, SLICE_LIT("A"));
     for (int step = 0; step < 20000; step++) {
         char subject[64], body[128];
         unsigned s = below(&seed, 9), c = below(&seed, 5), bytes = below(&seed, 100);

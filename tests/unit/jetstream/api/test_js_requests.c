@@ -196,7 +196,8 @@ static void test_a_restore_counts_sourcing_consumers(void)
         js_meta_limit(w.meta,
                       &(struct js_server_limits){.default_max_consumers = 2, .limit_consumers = hardened},
                       INT32_MAX, INT32_MAX);
-        struct catalog_stream *s = catalog_stream(catalog_account(w.meta, SLICE_LIT("A")), SLICE_LIT("S"));
+        struct catalog_stream *s =
+            catalog_stream(catalog_find_account(w.meta, SLICE_LIT("A")), SLICE_LIT("S"));
         for (const char *name = "abc"; *name != '\0'; name++) {
             struct consumer_config config;
             struct js_failure f = {0};
@@ -218,7 +219,8 @@ static unsigned fill(struct js_world *w, const char *stream, const char *more)
     snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.%s", stream);
     snprintf(body, sizeof body, "{\"name\":\"%s\"%s}", stream, more);
     ask_as(w, CLIENT, subject, body);
-    struct catalog_stream *s = catalog_stream(catalog_account(w->meta, SLICE_LIT("A")), slice_str(stream));
+    struct catalog_stream *s =
+        catalog_stream(catalog_find_account(w->meta, SLICE_LIT("A")), slice_str(stream));
     for (unsigned i = 0; i <= 1000; i++) {
         struct consumer_config config;
         struct catalog_consumer *c;
@@ -226,8 +228,8 @@ static unsigned fill(struct js_world *w, const char *stream, const char *more)
         snprintf(body, sizeof body, "c%u", i);
         CU_ASSERT_FATAL(
             consumer_config_copy(&config, &(struct consumer_config){.durable_name = slice_str(body)}));
-        created += catalog_consumer_put(s, slice_str(body), &config, ACTION_CREATE, false, w->now, &c, &f) ==
-                   CATALOG_CREATED;
+        created += catalog_consumer_upsert(s, slice_str(body), &config, ACTION_CREATE, false, w->now, &c,
+                                           &f) == CATALOG_CREATED;
         CU_ASSERT(f.error == JS_OK || f.error == JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
         consumer_config_free(&config);
     }
@@ -243,7 +245,7 @@ static void test_the_default_limit_holds_only_for_new_consumers(void)
     CU_ASSERT_EQUAL(fill(&w, "S", ""), 1000);
     CU_ASSERT_EQUAL(fill(&w, "OWN", ",\"max_consumers\":2000"), 1001);
     CU_ASSERT_EQUAL(fill(&w, "$MQTT_out", ",\"subjects\":[\"$MQTT.out.>\"]"), 1001);
-    struct catalog_stream *s = catalog_stream(catalog_account(w.meta, SLICE_LIT("A")), SLICE_LIT("S"));
+    struct catalog_stream *s = catalog_stream(catalog_find_account(w.meta, SLICE_LIT("A")), SLICE_LIT("S"));
     CU_ASSERT_FATAL(consumer_config_copy(&config, &(struct consumer_config){.durable_name = SLICE_LIT("r")}));
     CU_ASSERT_PTR_NOT_NULL(catalog_consumer_restore(s, SLICE_LIT("r"), &config, w.now, &f));
     consumer_config_free(&config);
