@@ -141,7 +141,7 @@ struct client {
     /* The list `expired` has subscriptions that the client's loop must remove. */
     _Atomic bool attention;
     bool verbose, pedantic, headers, no_responders;
-    bool auth_required, connected, first_pong_sent, info_sent_after_connect;
+    bool auth_required, connected, first_pong_sent;
     /* An authentication has bound the client to its account, as opposed to the default binding. */
     bool authenticated;
     /* The client is in the auth callout service's account, so it may not publish callout requests. */

@@ -39,7 +39,7 @@ struct latency *latency_begin(struct delivery *d, const struct origin *from, con
                               const struct message *m)
 {
     const struct share_export *e = im->export;
-    struct codec_out header = {.grow = array_grow_out}, who = {.grow = array_grow_out};
+    SCOPED_OUT header = {.grow = array_grow_out}, who = {.grow = array_grow_out};
     struct latency *l = NULL;
     if (!e->latency || (!is_sampled(d, e->latency_sampling) && !trace_headers_sampled(m->hdr, &header)))
         return NULL;
@@ -56,8 +56,6 @@ struct latency *latency_begin(struct delivery *d, const struct origin *from, con
         l->requestor = bytes_keep(&at, requestor);
         l->header = bytes_keep(&at, codec_out_slice(&header));
     }
-    free(header.ptr);
-    free(who.ptr);
     return l;
 }
 

@@ -3,6 +3,7 @@
 
 #include "account/share.h"
 #include "base/container_of.h"
+#include "base/list.h"
 #include "base/log.h"
 #include "base/must.h"
 #include "delivery/msg_trace.h"
@@ -286,12 +287,9 @@ static void peer_dead(struct epoch_node *node)
 
 static void drop_peer(struct shadows *t, struct shadow_peer *p, struct epoch_reader *r)
 {
-    struct shadow_peer **at = &t->peers;
     if (--p->count > 0)
         return;
-    while (*at != p)
-        at = &(*at)->next;
-    *at = p->next;
+    SLIST_UNLINK(&t->peers, p, next);
     epoch_retire(r, &p->dead, peer_dead);
 }
 

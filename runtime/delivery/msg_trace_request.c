@@ -1,9 +1,9 @@
 #include "delivery/msg_trace_request.h"
 
 #include "base/must.h"
+#include "codec/bytes.h"
 
 #include <stdlib.h>
-#include <strings.h>
 
 #define VERSION "NATS/1.0\r\n"
 
@@ -16,11 +16,6 @@ enum {
 static bool is_blank(uint8_t c)
 {
     return c == ' ' || c == '\t';
-}
-
-static bool equals_ignoring_case(slice text, const char *want)
-{
-    return text.len == strlen(want) && strncasecmp((const char *)text.ptr, want, text.len) == 0;
 }
 
 /* Returns whether a line begins with Nats-Trace-Dest. It searches for the capital D of "Dest", which few
@@ -47,7 +42,7 @@ bool msg_trace_may_be_requested(slice hdr, bool external)
     while ((eol = memchr(rest.ptr, '\n', rest.len)) != NULL) {
         rest = slice_from(rest, (size_t)(eol + 1 - rest.ptr));
         if (slice_starts(rest, SLICE_LIT(MSG_TRACE_DEST)) ||
-            (rest.len > 11 && equals_ignoring_case(slice_first(rest, 11), "traceparent")))
+            (rest.len > 11 && bytes_equal_folded(slice_first(rest, 11), SLICE_LIT("traceparent"))))
             return true;
         if (rest.len == 0)
             break;
@@ -125,8 +120,8 @@ static bool is_sampled(slice value)
 
 static bool is_yes(slice value)
 {
-    return slice_eq_str(value, "1") || equals_ignoring_case(value, "true") ||
-           equals_ignoring_case(value, "on");
+    return slice_eq_str(value, "1") || bytes_equal_folded(value, SLICE_LIT("true")) ||
+           bytes_equal_folded(value, SLICE_LIT("on"));
 }
 
 /* Stores the field's value if it has this name. Of repeated headers the first counts. */
@@ -151,7 +146,7 @@ bool msg_trace_parse_request(slice hdr, struct msg_trace_request *out)
         keep_first(&only, &f, MSG_TRACE_ONLY);
         keep_first(&explains, &f, MSG_TRACE_EXPLAIN);
         keep_first(&accepted, &f, "Accept-Encoding");
-        sampled = sampled || (equals_ignoring_case(f.name, "traceparent") && is_sampled(f.value));
+        sampled = sampled || (bytes_equal_folded(f.name, SLICE_LIT("traceparent")) && is_sampled(f.value));
     }
     if (out->hop.len > MSG_TRACE_HOP_MAX)
         /* An overlong hop is ignored, because the trace would repeat it for each server that the message goes

@@ -1,5 +1,6 @@
 #include "delivery/trace_headers.h"
 
+#include "codec/bytes.h"
 #include <midge/headers.h>
 #include <midge/json.h>
 #include <stdlib.h>
@@ -10,17 +11,6 @@ enum { CONTEXT_MAX = 32, NAME_MAX_LEN = 64 };
 static char lower(uint8_t c)
 {
     return (char)(c >= 'A' && c <= 'Z' ? c + ('a' - 'A') : c);
-}
-
-static bool name_is(slice name, const char *want)
-{
-    if (name.len != strlen(want))
-        return false;
-    for (size_t i = 0; i < name.len; i++) {
-        if (lower(name.ptr[i]) != lower((uint8_t)want[i]))
-            return false;
-    }
-    return true;
 }
 
 /* Reads the next header of a block. Returns false at its end, or where it is malformed. */
@@ -43,7 +33,7 @@ static bool get_header(slice block, const char *want, slice *value)
     struct codec_headers parser = {0};
     slice rest = block, name;
     while (next_field(&parser, &rest, &name, value)) {
-        if (name_is(name, want))
+        if (bytes_equal_folded(name, slice_str(want)))
             return true;
     }
     return false;
@@ -94,7 +84,7 @@ static void put_header(struct codec_json_writer *w, slice block, const char *wan
     codec_json_key(w, slice_str(want));
     codec_json_array(w);
     while (next_field(&parser, &rest, &name, &value)) {
-        if (name_is(name, want))
+        if (bytes_equal_folded(name, slice_str(want)))
             codec_json_string(w, value);
     }
     codec_json_array_end(w);
@@ -135,7 +125,7 @@ static void put_jaeger(struct codec_out *out, slice block)
     slice rest = block, name, value;
     size_t found = 0, count = 1;
     while (found < CONTEXT_MAX && next_field(&parser, &rest, &name, &value)) {
-        if (name.len < NAME_MAX_LEN && name_is(slice_first(name, 8), "uberctx-"))
+        if (name.len < NAME_MAX_LEN && bytes_equal_folded(slice_first(name, 8), SLICE_LIT("uberctx-")))
             canonical(name, names[found++]);
     }
     qsort(names, found, sizeof names[0], by_name);

@@ -114,17 +114,6 @@ static const struct codec_json_field header_rows[] = {
 static const struct codec_json_table header_table =
     CODEC_JSON_TABLE("jwt.Header", struct header, header_rows);
 
-static bool equals_ignoring_case(slice s, const char *low)
-{
-    size_t i = 0;
-    for (; i < s.len && low[i] != '\0'; i++) {
-        uint8_t c = s.ptr[i];
-        if ((c >= 'A' && c <= 'Z' ? c + 32 : c) != (uint8_t)low[i])
-            return false;
-    }
-    return i == s.len && low[i] == '\0';
-}
-
 static bool read_header(struct chunks *c, char err[JWT_ERROR_MAX])
 {
     const slice chunk = c->header;
@@ -141,7 +130,7 @@ static bool read_header(struct chunks *c, char err[JWT_ERROR_MAX])
     slice text = slice_make(json, len);
     if (!codec_json_read(&header_table, &h, text, &options, &error))
         return fail_json(err, &error, text);
-    if (!equals_ignoring_case(h.typ, "jwt"))
+    if (!bytes_equal_folded(h.typ, SLICE_LIT("jwt")))
         return fail_with(err, "not supported type ", h.typ, "");
     if (h.crit.len > 0)
         return fail(err, "jwt: critical header parameter \"crit\" is not supported");
@@ -151,8 +140,8 @@ static bool read_header(struct chunks *c, char err[JWT_ERROR_MAX])
         if (slice_eq_str(h.alg, nkey_alg_name(c->alg)))
             return nkey_why_unsupported(c->alg) == NULL || fail(err, nkey_why_unsupported(c->alg));
     }
-    c->old = equals_ignoring_case(h.alg, "ed25519");
-    return c->old || equals_ignoring_case(h.alg, "ed25519-nkey") ||
+    c->old = bytes_equal_folded(h.alg, SLICE_LIT("ed25519"));
+    return c->old || bytes_equal_folded(h.alg, SLICE_LIT("ed25519-nkey")) ||
            fail_with(err, "unexpected ", h.alg, " algorithm");
 }
 

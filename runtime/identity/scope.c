@@ -1,5 +1,6 @@
 #include "identity/scope.h"
 
+#include "codec/bytes.h"
 #include <midge/subject.h>
 #include <stdio.h>
 
@@ -46,18 +47,7 @@ bool scope_is_bare(const struct jwt *user)
 
 static bool starts_ignoring_case(slice a, const char *low)
 {
-    size_t n = strlen(low);
-    for (size_t i = 0; i < n && i < a.len; i++) {
-        uint8_t c = a.ptr[i];
-        if ((c >= 'A' && c <= 'Z' ? c + 32 : c) != (uint8_t)low[i])
-            return false;
-    }
-    return a.len >= n;
-}
-
-static bool is_operation(slice op, const char *low)
-{
-    return op.len == strlen(low) && starts_ignoring_case(op, low);
+    return bytes_equal_folded(slice_first(a, strlen(low)), slice_str(low));
 }
 
 /* Finds the next template at or after `*at`, and advances `*at` past it. Returns false if there is none. */
@@ -112,13 +102,13 @@ static bool resolve(const struct scope *s, struct part *p, slice subject)
     slice op = operation(p->text);
     bool tag = starts_ignoring_case(op, "tag("), account_tag = starts_ignoring_case(op, "account-tag(");
     p->count = 1;
-    if (is_operation(op, "name()")) {
+    if (bytes_equal_folded(op, SLICE_LIT("name()"))) {
         p->values = &s->user->name;
-    } else if (is_operation(op, "subject()")) {
+    } else if (bytes_equal_folded(op, SLICE_LIT("subject()"))) {
         p->values = &s->user->subject;
-    } else if (is_operation(op, "account-name()")) {
+    } else if (bytes_equal_folded(op, SLICE_LIT("account-name()"))) {
         p->values = &s->account->name;
-    } else if (is_operation(op, "account-subject()")) {
+    } else if (bytes_equal_folded(op, SLICE_LIT("account-subject()"))) {
         p->values = &s->account->subject;
     } else if ((tag || account_tag) && op.ptr[op.len - 1] == ')') {
         size_t open = tag ? 4 : 12;

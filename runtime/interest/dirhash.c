@@ -22,12 +22,7 @@ static uint32_t capacity(uint32_t groups)
     return groups == 1 ? slots : slots - slots / 8;
 }
 
-static void page_free(struct epoch_node *node)
-{
-    free(node);
-}
-
-static void dir_free(struct epoch_node *node)
+static void free_retired(struct epoch_node *node)
 {
     free(node);
 }
@@ -163,7 +158,7 @@ static void page_rebuild(struct dirhash *h, struct epoch_reader *r, struct dirha
     struct deal deal = {.h = h, .to = {q, q}, .bit = 64};
     page_each(p, deal_one, &deal);
     dir_set(atomic_load_explicit(&h->dir, memory_order_relaxed), q);
-    epoch_retire(r, &p->dead, page_free);
+    epoch_retire(r, &p->dead, free_retired);
 }
 
 static void dir_double(struct dirhash *h, struct epoch_reader *r)
@@ -173,7 +168,7 @@ static void dir_double(struct dirhash *h, struct epoch_reader *r)
     for (size_t i = 0; i < (size_t)1 << e->depth; i++)
         atomic_init(&e->page[i], atomic_load_explicit(&d->page[i / 2], memory_order_relaxed));
     atomic_store_explicit(&h->dir, e, memory_order_release);
-    epoch_retire(r, &d->dead, dir_free);
+    epoch_retire(r, &d->dead, free_retired);
 }
 
 struct tally {
@@ -213,7 +208,7 @@ static void page_split(struct dirhash *h, struct epoch_reader *r, struct dirhash
     dir_set(d, deal.to[1]);
     if (deal.to[0]->depth == d->depth)
         d->deepest += 2;
-    epoch_retire(r, &p->dead, page_free);
+    epoch_retire(r, &p->dead, free_retired);
 }
 
 /* May the page be split? The directory never gets longer than the number of entries: hashes that are equal
@@ -268,7 +263,7 @@ static void dir_halve(struct dirhash *h, struct epoch_reader *r)
     for (size_t i = 0; i < (size_t)1 << e->depth; i++)
         e->deepest += atomic_load_explicit(&e->page[i], memory_order_relaxed)->depth == e->depth;
     atomic_store_explicit(&h->dir, e, memory_order_release);
-    epoch_retire(r, &d->dead, dir_free);
+    epoch_retire(r, &d->dead, free_retired);
 }
 
 /* Joins a page that emptied with the other half of its range. */
@@ -289,8 +284,8 @@ static void page_merge(struct dirhash *h, struct epoch_reader *r, struct dirhash
         if (p->depth == d->depth)
             d->deepest -= 2;
         dir_set(d, m);
-        epoch_retire(r, &p->dead, page_free);
-        epoch_retire(r, &q->dead, page_free);
+        epoch_retire(r, &p->dead, free_retired);
+        epoch_retire(r, &q->dead, free_retired);
         dir_halve(h, r);
         p = m;
     }

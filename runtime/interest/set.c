@@ -8,7 +8,7 @@
 
 enum { VEC_MIN = 4 };
 
-static void node_free(struct epoch_node *node)
+void set_free_retired(struct epoch_node *node)
 {
     free(node);
 }
@@ -49,7 +49,7 @@ static void vec_rebuild(_Atomic(struct subvec *) *ref, uint32_t cap, struct epoc
             vec_put(v, s);
     }
     atomic_store_explicit(ref, v, memory_order_release);
-    epoch_retire(r, &old->dead, node_free);
+    epoch_retire(r, &old->dead, set_free_retired);
 }
 
 static void vec_add(_Atomic(struct subvec *) *ref, struct sub *s, struct epoch_reader *r)
@@ -77,7 +77,7 @@ static void vec_remove(_Atomic(struct subvec *) *ref, struct sub *s, struct epoc
     atomic_store_explicit(&v->at[s->link.at.index], NULL, memory_order_release);
     if (--v->live == 0) {
         atomic_store_explicit(ref, NULL, memory_order_release);
-        epoch_retire(r, &v->dead, node_free);
+        epoch_retire(r, &v->dead, set_free_retired);
     } else if (v->cap > 2 * VEC_MIN && v->live < v->cap / 4) {
         vec_rebuild(ref, v->live * 2, r);
     }
@@ -117,7 +117,7 @@ static void groups_change(struct set *set, struct group *add, struct group *drop
     }
     atomic_store_explicit(&set->groups, v, memory_order_release);
     if (old != NULL)
-        epoch_retire(r, &old->dead, node_free);
+        epoch_retire(r, &old->dead, set_free_retired);
 }
 
 static struct group *group_find(struct set *set, slice name, uint64_t hash)
@@ -233,7 +233,7 @@ void word_remove(uint64_t *word, struct sub *s, struct epoch_reader *r, struct w
     vec_remove(g == NULL ? &set->plain : &g->members, s, r);
     if (g != NULL && vec_of(&g->members) == NULL) {
         groups_change(set, NULL, g, r);
-        epoch_retire(r, &g->dead, node_free);
+        epoch_retire(r, &g->dead, set_free_retired);
     }
     if (vec_of(&set->plain) == NULL && groups_of(set) == NULL)
         *word = 0;
@@ -242,7 +242,7 @@ void word_remove(uint64_t *word, struct sub *s, struct epoch_reader *r, struct w
 void word_retire(uint64_t word, struct epoch_reader *r)
 {
     if (word_is_set(word))
-        epoch_retire(r, &word_set(word)->dead, node_free);
+        epoch_retire(r, &word_set(word)->dead, set_free_retired);
 }
 
 static void free_sub(void *, struct sub *s)

@@ -114,4 +114,7 @@ void word_each(uint64_t word, void (*fn)(void *ctx, struct sub *s), void *ctx);
 /* Tells `fn` the counts of local interest in what the word stands for, as changes from 0 (to 0, too). */
 void word_replay(uint64_t word, struct epoch_reader *caller, sublist_edge_fn fn, void *ctx);
 
+/* Frees a retired object that is one allocation and begins with its epoch_node. */
+void set_free_retired(struct epoch_node *node);
+
 #endif

@@ -46,11 +46,7 @@ void sub_free(struct sub *s)
     free(s);
 }
 
-static void sub_dead(struct epoch_node *node)
-{
-    free(node); /* the node is the first member */
-}
-static_assert(offsetof(struct sub, link) == 0, "sub_dead frees the sub by its node");
+static_assert(offsetof(struct sub, link) == 0, "set_free_retired frees the sub by its node");
 
 /* ---- making and ending ---- */
 
@@ -217,7 +213,7 @@ static void remove_locked(struct sublist *sl, struct epoch_reader *r, struct sub
     else
         remove_literal(sl, r, s, &change);
     tell(sl, r, s, &change, false);
-    epoch_retire(r, &s->link.dead, sub_dead);
+    epoch_retire(r, &s->link.dead, set_free_retired);
 }
 
 void sublist_remove(struct sublist *sl, struct epoch_reader *r, struct sub *s)

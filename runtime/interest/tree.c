@@ -24,11 +24,6 @@ static uint64_t entry_hash(uint64_t entry)
     return node_of_entry(entry)->hash;
 }
 
-static void node_free(struct epoch_node *node)
-{
-    free(node);
-}
-
 static struct tree_node *node_new(struct tree *t, struct tree_node *parent, slice token, uint64_t hash)
 {
     struct tree_node *n = must_calloc(1, sizeof(*n) + token.len);
@@ -142,7 +137,7 @@ void tree_prune(struct tree *t, struct epoch_reader *r, struct tree_node *n)
             atomic_store_explicit(n->kind == TREE_STAR ? &parent->star : &parent->gt, NULL,
                                   memory_order_release);
         }
-        epoch_retire(r, &n->dead, node_free);
+        epoch_retire(r, &n->dead, set_free_retired);
         n = parent;
     }
 }

@@ -484,23 +484,15 @@ void net_conn_touch(struct net_conn *c)
     outbox_unlock(&c->out);
 }
 
-static size_t bytes_of(const struct chunk *list)
-{
-    size_t n = 0;
-    for (; list != NULL; list = list->next)
-        n += list->len;
-    return n;
-}
-
 /* In the form of the layer; what waits is counted as it goes out. */
 static struct chunk *wrap(struct net_conn *c, struct chunk *list, uint8_t *state)
 {
-    size_t before = bytes_of(list);
+    size_t before = chunk_list_bytes(list);
     bool ok = true;
     for (struct net_layer *l = c->layer; ok && l != NULL; l = l->below)
         ok = l->ops->wrap(l, c, &list);
     outbox_lock(&c->out);
-    c->out.pending += bytes_of(list) - before;
+    c->out.pending += chunk_list_bytes(list) - before;
     if (!ok)
         c->out.state = OUTBOX_NO_MEMORY;
     else if (c->out.pending > c->out.max_pending && c->out.state == OUTBOX_OPEN)

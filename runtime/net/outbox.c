@@ -46,7 +46,7 @@ void chunk_free(struct chunk *c)
     free(c);
 }
 
-static void free_chunks(struct chunk *c)
+void chunk_list_free(struct chunk *c)
 {
     while (c != NULL) {
         struct chunk *next = c->next;
@@ -57,7 +57,7 @@ static void free_chunks(struct chunk *c)
 
 void outbox_free(struct outbox *o)
 {
-    free_chunks(o->head);
+    chunk_list_free(o->head);
     o->head = o->tail = NULL;
 }
 

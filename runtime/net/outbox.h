@@ -177,5 +177,14 @@ void outbox_count_written(struct outbox *o, size_t n);
 /* [owner] The same, lock inside; `idle`: nothing that was taken out is left. */
 void outbox_written(struct outbox *o, size_t n, bool idle);
 void chunk_free(struct chunk *c);
+void chunk_list_free(struct chunk *c);
+
+static inline size_t chunk_list_bytes(const struct chunk *list)
+{
+    size_t n = 0;
+    for (; list != NULL; list = list->next)
+        n += list->len;
+    return n;
+}
 
 #endif

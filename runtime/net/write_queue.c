@@ -41,10 +41,6 @@ void write_queue_consume(struct write_queue *q, size_t n)
 
 void write_queue_free(struct write_queue *q)
 {
-    while (q->head != NULL) {
-        struct chunk *next = q->head->next;
-        chunk_free(q->head);
-        q->head = next;
-    }
+    chunk_list_free(q->head);
     *q = (struct write_queue){.head = NULL};
 }

@@ -22,23 +22,6 @@ static struct chunk *chunk_with_room(size_t room)
     return c;
 }
 
-static void free_list(struct chunk *list)
-{
-    while (list != NULL) {
-        struct chunk *next = list->next;
-        chunk_free(list);
-        list = next;
-    }
-}
-
-static size_t length_of(const struct chunk *list)
-{
-    size_t n = 0;
-    for (; list != NULL; list = list->next)
-        n += list->len;
-    return n;
-}
-
 static size_t put_head(uint8_t *out, uint8_t opcode, bool first, bool last, bool packed, size_t len)
 {
     struct codec_ws_event e = {.kind = CODEC_WS_FRAME,
@@ -55,7 +38,7 @@ static bool wrap_in_one_frame(struct chunk **list)
 {
     uint8_t head[CODEC_WS_HEAD_MAX];
     struct chunk *first = *list;
-    size_t n = put_head(head, CODEC_WS_BINARY, true, true, false, length_of(first));
+    size_t n = put_head(head, CODEC_WS_BINARY, true, true, false, chunk_list_bytes(first));
     if (first->body == NULL && (size_t)(first->ptr - first->data) >= n) {
         first->ptr -= n;
         first->len += (uint32_t)n;
@@ -158,7 +141,7 @@ static bool replace(struct chunk **list, struct chunk *by)
 {
     if (by == NULL)
         return false;
-    free_list(*list);
+    chunk_list_free(*list);
     *list = by;
     return true;
 }
@@ -220,13 +203,13 @@ static bool wrap_compressed(const struct websocket *w, struct chunk **list, size
     free(all);
     if (rest.len == 0)
         return replace(list, messages);
-    free_list(messages);
+    chunk_list_free(messages);
     return false;
 }
 
 static bool wrap_data(struct websocket *w, struct chunk **list)
 {
-    size_t len = length_of(*list);
+    size_t len = chunk_list_bytes(*list);
     if (len == 0)
         return true;
     if (w->params.compress && len > WEBSOCKET_COMPRESS_MIN)
@@ -256,7 +239,7 @@ static size_t packet_size(slice in)
 /* Eclipse Paho's C client takes one MQTT packet from a message, and leaves the rest until more bytes come. */
 static bool wrap_packets(struct websocket *w, struct chunk **list)
 {
-    size_t len = length_of(*list);
+    size_t len = chunk_list_bytes(*list);
     if (len == 0 || (w->packet_left == 0 && (*list)->len > 4 &&
                      packet_size(slice_make((*list)->ptr, (*list)->len)) == len))
         return wrap_data(w, list);
@@ -282,7 +265,7 @@ static bool wrap_packets(struct websocket *w, struct chunk **list)
     free(all);
     if (rest.len == 0)
         return replace(list, messages);
-    free_list(messages);
+    chunk_list_free(messages);
     return false;
 }
 

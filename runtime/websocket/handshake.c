@@ -1,12 +1,12 @@
 #include "websocket/handshake.h"
 
+#include "codec/bytes.h"
 #include <arpa/inet.h>
 #include <midge/base64.h>
 #include <midge/http.h>
 #include <midge/quote.h>
 #include <openssl/evp.h>
 #include <stdio.h>
-#include <strings.h>
 
 #define KEY_BYTES 16
 
@@ -34,11 +34,6 @@ size_t websocket_head_end(slice in, size_t from)
             return i + 3;
     }
     return 0;
-}
-
-static bool equals_ignoring_case(slice a, slice b)
-{
-    return a.len == b.len && strncasecmp((const char *)slice_ptr(a), (const char *)slice_ptr(b), a.len) == 0;
 }
 
 static slice trim(slice s)
@@ -72,8 +67,8 @@ static void read_extensions(slice value, struct seen *h)
     while (!h->deflate && next_part(&value, ',', &extension)) {
         bool offered = false, limited = false, full = false;
         while (next_part(&extension, ';', &word)) {
-            offered = offered || equals_ignoring_case(word, SLICE_LIT("permessage-deflate"));
-            if (equals_ignoring_case(slice_first(word, bits.len), bits)) {
+            offered = offered || bytes_equal_folded(word, SLICE_LIT("permessage-deflate"));
+            if (bytes_equal_folded(slice_first(word, bits.len), bits)) {
                 limited = true;
                 full = memmem(word.ptr, word.len, "15", 2) != NULL;
             }
@@ -271,8 +266,8 @@ static void restrict_cross_site_login(const struct seen *h, bool tls, const stru
     if (is_read && s->site != NULL && is_own_site(h, tls, s->site, &from))
         return;
     const bool same_host = is_read && websocket_origin_of_host(h->host, tls, &own) == NULL &&
-                           equals_ignoring_case(from.host, own.host) &&
-                           (!tls || equals_ignoring_case(from.scheme, own.scheme));
+                           bytes_equal_folded(from.host, own.host) &&
+                           (!tls || bytes_equal_folded(from.scheme, own.scheme));
     for (int i = 0; !same_host && i < WEBSOCKET_COOKIES; i++) {
         out->has_foreign_cookies |= out->cookies[i].len > 0;
         out->cookies[i] = SLICE_EMPTY;

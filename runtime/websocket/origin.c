@@ -2,6 +2,7 @@
 
 #include "base/address.h"
 #include "base/url.h"
+#include "codec/bytes.h"
 
 #include <arpa/inet.h>
 #include <strings.h>
@@ -40,16 +41,10 @@ const char *websocket_origin_of_host(slice host, bool tls, struct websocket_orig
     return read_address(host, out);
 }
 
-static bool equals_ignoring_case(slice a, slice b)
-{
-    return a.len == b.len &&
-           (a.len == 0 || strncasecmp((const char *)a.ptr, (const char *)b.ptr, a.len) == 0);
-}
-
 bool websocket_same_origin(const struct websocket_origin *a, const struct websocket_origin *b)
 {
-    return a->port == b->port && equals_ignoring_case(a->host, b->host) &&
-           equals_ignoring_case(a->scheme, b->scheme);
+    return a->port == b->port && bytes_equal_folded(a->host, b->host) &&
+           bytes_equal_folded(a->scheme, b->scheme);
 }
 
 bool websocket_origin_is_local(slice text)
@@ -60,8 +55,8 @@ bool websocket_origin_is_local(slice text)
     if (websocket_origin_read(text, &from) != NULL) /* Includes "null", which any page can send. */
         return false;
     return websocket_is_loopback(from.host) ||
-           (from.scheme.len > 0 && !equals_ignoring_case(from.scheme, SLICE_LIT("http")) &&
-            !equals_ignoring_case(from.scheme, SLICE_LIT("https")));
+           (from.scheme.len > 0 && !bytes_equal_folded(from.scheme, SLICE_LIT("http")) &&
+            !bytes_equal_folded(from.scheme, SLICE_LIT("https")));
 }
 
 bool websocket_is_loopback(slice host)
@@ -70,7 +65,7 @@ bool websocket_is_loopback(slice host)
     struct in_addr four;
     struct in6_addr six;
     if (host.len > strlen(".localhost") &&
-        equals_ignoring_case(slice_from(host, host.len - strlen(".localhost")), SLICE_LIT(".localhost")))
+        bytes_equal_folded(slice_from(host, host.len - strlen(".localhost")), SLICE_LIT(".localhost")))
         return true;
     if (host.len == 0 || host.len >= sizeof text || memchr(host.ptr, '\0', host.len) != NULL)
         return false;

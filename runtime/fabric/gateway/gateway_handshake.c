@@ -10,13 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define STRINGS(json) (4 * (json).len + 1024) /* room for the strings of a document */
-
-static void copy_text(char *to, size_t size, slice text)
-{
-    snprintf(to, size, "%.*s", LOG_SLICE(text));
-}
-
 /* ---- sending ---- */
 
 /* Returns the gateway URLs of all servers of this cluster. The caller frees the items. */
@@ -130,8 +123,8 @@ static bool close_if_duplicate_name(struct gateway *g, slice name)
 static void store_peer_info(struct gateway *g, const struct codec_info *info)
 {
     g->received_info = true;
-    copy_text(g->id, sizeof g->id, info->server_id);
-    copy_text(g->server, sizeof g->server, info->server_name);
+    link_copy_text(g->id, sizeof g->id, info->server_id);
+    link_copy_text(g->server, sizeof g->server, info->server_name);
     g->headers = info->headers && gateways_of(g)->options.info.headers;
     g->peer_is_midge = slice_starts(info->go, SLICE_LIT("midge"));
     g->link.peer.traces = info->proto >= LINK_TRACES;
@@ -144,7 +137,7 @@ static void on_first_inbound_info(struct gateway *g, const struct codec_info *in
     if (close_if_duplicate_name(g, info->server_name))
         return;
     store_peer_info(g, info);
-    copy_text(g->name, sizeof g->name, info->gateway);
+    link_copy_text(g->name, sizeof g->name, info->gateway);
     if (!gateways_register(g)) {
         link_close(&g->link, "Read Error");
         return;
@@ -253,7 +246,7 @@ void gateway_on_info(struct link *l, slice json)
     struct gateway *g = gateway_of(l);
     if (!g->registered && !link_stays_pinned(l)) /* A reload checks only the registered connections. */
         return;
-    size_t room = STRINGS(json);
+    size_t room = LINK_JSON_ROOM(json);
     void *strings = must_malloc(room);
     struct codec_arena arena = codec_arena_on(strings, room);
     struct codec_info info = {0};

@@ -23,11 +23,6 @@ struct gateway_hash gateway_hash_of(slice name)
 /* The time after the start from which a cluster without a gateway counts as unreachable. */
 #define OPENING_MAX (5 * NS_PER_SECOND)
 
-static void free_set(struct epoch_node *n)
-{
-    free(n);
-}
-
 /* Fills `set` with the current gateways, plus `add` and less `without`, and publishes it. The caller holds
  * the lock. */
 static void publish_set(struct gateways *gs, struct gateway_set *set, struct gateway *add,
@@ -43,7 +38,7 @@ static void publish_set(struct gateways *gs, struct gateway_set *set, struct gat
         set->gateways[set->count++] = add;
     atomic_store_explicit(&gs->set, set, memory_order_release);
     if (old != NULL)
-        epoch_retire(r, &old->dead, free_set);
+        epoch_retire(r, &old->dead, link_free_retired);
 }
 
 /* Adds the gateway to the set, and allocates a spare set for its later removal. The caller holds the lock. */

@@ -51,7 +51,7 @@ enum hub_choice leaf_choice_of(struct leaf *f, const struct origin *from, slice 
 
 bool leaf_names_real_group(const struct origin *from)
 {
-    for (size_t i = frame_via(from).len > 0; i < from->group_count; i++) {
+    for (size_t i = peers_get_origin_tag(from).len > 0; i < from->group_count; i++) {
         if (!slice_starts(from->groups[i], SLICE_LIT(PEERS_ONCE)))
             return true;
     }

@@ -74,7 +74,7 @@ bool leaf_send_frame(struct delivery *d, struct origin *from, struct account *a,
     struct frame_texts texts;
     leaf_note_sent(f, m, d->loop->now);
     const struct frame_marks marks = {
-        f->via[0] != '\0' ? frame_via(from) : SLICE_EMPTY,
+        f->via[0] != '\0' ? peers_get_origin_tag(from) : SLICE_EMPTY,
         f->link.header_allowance > 0 && api_guard_needs_mark(from, m),
         f->link.header_allowance > 0 && !f->link.peer.spoke && to->plain ? m->number : 0,
         d->referral != NULL && d->referral->to == to->peer ? d->referral : NULL};
@@ -304,7 +304,7 @@ static void publish(struct leaf *f, struct delivery *d, struct origin *from, sli
 
 bool leaf_frame_has_referral(const struct origin *from)
 {
-    const size_t at = frame_via(from).len > 0;
+    const size_t at = peers_get_origin_tag(from).len > 0;
     return at < from->group_count && slice_starts(from->groups[at], SLICE_LIT(PEERS_REFERRED));
 }
 
@@ -421,13 +421,12 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
         return;
     }
     leaf_note_received(f, &m.message);
-    slice via = frame_via(&from);
+    slice via = peers_get_origin_tag(&from);
     from.requeued = (via.len > 0 && l->peer.spoke && is_from_own_cluster(f, via)) ||
                     leaf_will_import_also_deliver_msg(f, &from, m.message.subject);
     frame_count_in(d, f->principal.account, ACCOUNT_LEAFS, &m.message);
-    struct codec_out bound = {.grow = array_grow_out};
+    SCOPED_OUT bound = {.grow = array_grow_out};
     if (!leaf_set_account_in_request_info(f, &m, &bound)) {
-        free(bound.ptr);
         frame_read_free(&m, &from);
         link_refuse(l, "Protocol Violation", "out of memory");
         return;
@@ -449,7 +448,6 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
         d->referral = NULL;
     }
     traced_end(&t, d);
-    free(bound.ptr);
     frame_read_free(&m, &from);
 }
 

@@ -10,13 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CONNECT_REPLY_TIMEOUT_NS (2 * NS_PER_SECOND)     /* The ns that a hub may take to reply to CONNECT. */
-#define STRINGS(json)            (4 * (json).len + 1024) /* room for the strings of a document */
-
-static void copy_text(char *to, size_t size, slice text)
-{
-    snprintf(to, size, "%.*s", LOG_SLICE(text));
-}
+#define CONNECT_REPLY_TIMEOUT_NS (2 * NS_PER_SECOND) /* The ns that a hub may take to reply to CONNECT. */
 
 /* A cluster name with white space would break the protocol lines of routes, in which it is a field. */
 static bool has_white_space(slice name)
@@ -164,14 +158,14 @@ void leaf_send_first_info(struct leaf *f)
 static void save_peer_server_id(struct leaf *f, slice id)
 {
     if (codec_nkey_is(id, CODEC_NKEY_SERVER))
-        copy_text(f->server_id, sizeof f->server_id, id);
+        link_copy_text(f->server_id, sizeof f->server_id, id);
 }
 
 static void store_peer_names(struct leaf *f, slice cluster, slice name)
 {
-    copy_text(f->cluster, sizeof f->cluster, cluster);
+    link_copy_text(f->cluster, sizeof f->cluster, cluster);
     f->link.peer.cluster = slice_str(f->cluster);
-    copy_text(f->name, sizeof f->name, name);
+    link_copy_text(f->name, sizeof f->name, name);
 }
 
 /* Binds the connection to the account, where it counts both as a connection and as a leaf node. Returns false
@@ -271,8 +265,8 @@ void leaf_admit(struct leaf *f, const struct codec_leaf_connect *c, struct accou
     if (c->cluster.len > 0 && !slice_eq(c->cluster, c->name) &&
         codec_nkey_is(c->server_id, CODEC_NKEY_SERVER))
         snprintf(f->via, sizeof f->via, FRAME_VIA "%.*s", FRAME_VIA_ID, (const char *)c->server_id.ptr);
-    copy_text(f->version, sizeof f->version, c->version);
-    copy_text(f->remote_account, sizeof f->remote_account, c->remote_account);
+    link_copy_text(f->version, sizeof f->version, c->version);
+    link_copy_text(f->remote_account, sizeof f->remote_account, c->remote_account);
     if (refuse_if_too_old(f, c))
         return;
     if (!leaf_set_rules(f, NULL, c, c->domain)) {
@@ -291,7 +285,7 @@ void leaf_admit(struct leaf *f, const struct codec_leaf_connect *c, struct accou
 void leaf_on_connect(struct link *l, slice json)
 {
     struct leaf *f = leaf_of(l);
-    size_t room = STRINGS(json);
+    size_t room = LINK_JSON_ROOM(json);
     struct leaf_check *check = must_calloc(1, sizeof *check + room);
     struct codec_arena arena = codec_arena_on(check->strings, room);
     struct codec_json_error error;
@@ -315,7 +309,7 @@ void leaf_on_connect(struct link *l, slice json)
 
 static void finish_solicited_handshake(struct leaf *f, const struct codec_info *info)
 {
-    copy_text(f->remote_account, sizeof f->remote_account, info->remote_account);
+    link_copy_text(f->remote_account, sizeof f->remote_account, info->remote_account);
     leaf_learn_alias(f);
     net_disarm(f->link.conn.loop, &f->hub_timer);
     link_authenticated(&f->link);
@@ -434,7 +428,7 @@ static void on_first_hub_info(struct leaf *f, const struct codec_info *info)
     f->link.peer.isolated = leaf_nodes_of(f)->options.isolate || leaf_remote_of(f)->isolate;
     f->info_on_connect = info->info_on_connect;
     memcpy(f->nonce, slice_ptr(info->nonce), slice_first(info->nonce, sizeof f->nonce).len);
-    copy_text(f->offered_compression, sizeof f->offered_compression, info->compression);
+    link_copy_text(f->offered_compression, sizeof f->offered_compression, info->compression);
     if (!begin_tls(f, info))
         continue_handshake(f);
 }
@@ -485,7 +479,7 @@ static void handle_info(struct leaf *f, const struct codec_info *info)
 
 void leaf_on_info(struct link *l, slice json)
 {
-    size_t room = STRINGS(json);
+    size_t room = LINK_JSON_ROOM(json);
     void *strings = must_malloc(room);
     struct codec_arena arena = codec_arena_on(strings, room);
     struct codec_info info = {0};

@@ -11,6 +11,7 @@
 #include "fabric/leaf/leaf_private.h"
 
 #include "base/hash.h"
+#include "base/list.h"
 #include "base/must.h"
 #include "fabric/link/interest_key.h"
 #include "fabric/link/interest_line.h"
@@ -606,14 +607,10 @@ static void unregister_leaf(struct leaf_account *a, struct leaf *f)
     *f->previous = f->next;
     if (f->next != NULL)
         f->next->previous = f->previous;
-    if (f->link.peer.isolated) {
+    if (f->link.peer.isolated)
         catalog_release(&a->catalog);
-    } else {
-        struct leaf **at = &a->not_isolated;
-        while (*at != f)
-            at = &(*at)->next_not_isolated;
-        *at = f->next_not_isolated;
-    }
+    else
+        SLIST_UNLINK(&a->not_isolated, f, next_not_isolated);
 }
 
 static void refuse_loop(struct leaf *f)

@@ -3,11 +3,11 @@
 #include "fabric/leaf/leaf_private.h"
 
 #include "websocket/handshake.h"
+#include "codec/bytes.h"
 
 #include <midge/base64.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #define TLS_TIMEOUT INT64_C(2000000000) /* ns */
 
@@ -106,18 +106,12 @@ static slice trimmed(slice s)
     return s;
 }
 
-static bool same_word(slice a, slice b)
-{
-    return a.len == b.len &&
-           (a.len == 0 || strncasecmp((const char *)a.ptr, (const char *)b.ptr, a.len) == 0);
-}
-
 /* Returns true if the head has this field. The value is compared in any letter case unless `exact` is set. */
 static bool has_line(struct http_fields head, const char *name, slice value, bool exact)
 {
     slice has;
     while (http_fields_next(&head, name, &has)) {
-        if (exact ? slice_eq(has, value) : same_word(has, value))
+        if (exact ? slice_eq(has, value) : bytes_equal_folded(has, value))
             return true;
     }
     return false;
@@ -159,12 +153,12 @@ static enum deflate deflate_of(struct http_fields head)
         while (value.len > 0) {
             slice extension = next_list_item(&value, ',');
             unsigned fresh = 0;
-            if (!same_word(next_list_item(&extension, ';'), SLICE_LIT("permessage-deflate")))
+            if (!bytes_equal_folded(next_list_item(&extension, ';'), SLICE_LIT("permessage-deflate")))
                 continue;
             while (extension.len > 0) {
                 slice word = next_list_item(&extension, ';');
-                fresh |= same_word(word, SLICE_LIT("server_no_context_takeover")) ? 1U : 0;
-                fresh |= same_word(word, SLICE_LIT("client_no_context_takeover")) ? 2U : 0;
+                fresh |= bytes_equal_folded(word, SLICE_LIT("server_no_context_takeover")) ? 1U : 0;
+                fresh |= bytes_equal_folded(word, SLICE_LIT("client_no_context_takeover")) ? 2U : 0;
             }
             return fresh == 3 ? DEFLATE_FINE : DEFLATE_KEEPS_CONTEXT;
         }

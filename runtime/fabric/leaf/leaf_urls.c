@@ -146,11 +146,6 @@ void leaf_store_urls(struct leaf_dial *d, const struct codec_info *info)
     d->announced_count = count + configured;
 }
 
-static bool same_host_and_port(const struct fabric_url *a, const struct fabric_url *b)
-{
-    return a->port == b->port && slice_eq(a->host, b->host);
-}
-
 void leaf_take_urls(struct leaf_dial *d)
 {
     struct dial *dial = &d->dial;
@@ -161,7 +156,7 @@ void leaf_take_urls(struct leaf_dial *d)
     if (d->announced == NULL)
         return;
     /* The next attempt avoids the URL that was lost just now, if there is another. */
-    bool lost_first = d->announced_count > 1 && same_host_and_port(&d->announced[0], dial_url(dial));
+    bool lost_first = d->announced_count > 1 && dial_same_host_and_port(&d->announced[0], dial_url(dial));
     free(d->found);
     d->found = dial->urls = d->announced;
     dial->url_count = d->announced_count;

@@ -26,6 +26,11 @@ struct fabric_url {
     bool has_password; /* also true for the empty password of "user:@host" */
 };
 
+static inline bool dial_same_host_and_port(const struct fabric_url *a, const struct fabric_url *b)
+{
+    return a->port == b->port && slice_eq(a->host, b->host);
+}
+
 /* Parses "host:port", with brackets around an IPv6 host. `*host` points into `text`. Returns false unless
  * the host has 1 to 255 bytes and the port is 1 to 65535. */
 bool dial_read_address(slice text, slice *host, uint16_t *port);

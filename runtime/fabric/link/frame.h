@@ -24,15 +24,9 @@ struct frame_texts {
 #define FRAME_VIA PEERS_VIA
 enum { FRAME_VIA_ID = 16 }; /* characters */
 
-/* Returns the FRAME_VIA tag of a received message, or an empty slice. */
-static inline slice frame_via(const struct origin *from)
-{
-    return peers_get_origin_tag(from);
-}
-
 /* The names that precede a frame's queue groups. */
 struct frame_marks {
-    slice first;      /* such as the result of frame_via; may be empty */
+    slice first;      /* such as the result of peers_get_origin_tag; may be empty */
     bool unrequested; /* adds PEERS_UNREQUESTED */
     uint64_t number;  /* The message's number (PEERS_NUMBER), which follows the groups; 0 for none. */
     const struct targets_referral *referral; /* Targets for the peer to check; may be NULL. */

@@ -25,6 +25,8 @@
 #include "net/tls.h"
 #include <midge/fabric.h>
 #include <midge/info.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 enum { LINK_TRACES = 3 }; /* our server protocol version, the first with message tracing */
 
@@ -373,6 +375,21 @@ static inline void notifier_end(struct notifier *t)
 static inline struct link *link_of_peer(const struct delivery_peer *p)
 {
     return CONTAINER_OF(p, struct link, peer);
+}
+
+/* The arena size for the strings of a JSON document. */
+#define LINK_JSON_ROOM(json) (4 * (json).len + 1024)
+
+/* Copies a peer's text into a string of `size` bytes, and truncates it if it does not fit. */
+static inline void link_copy_text(char *to, size_t size, slice text)
+{
+    snprintf(to, size, "%.*s", LOG_SLICE(text));
+}
+
+/* Frees a retired object that is one allocation and begins with its epoch_node. */
+static inline void link_free_retired(struct epoch_node *node)
+{
+    free(node);
 }
 
 #endif

@@ -12,12 +12,6 @@ static inline struct link *link_of(struct net_conn *c)
     return CONTAINER_OF(c, struct link, conn);
 }
 
-/* Adds to a counter that only one thread writes, so no atomic read-modify-write is needed. */
-static inline void link_counter_add(_Atomic uint64_t *n, uint64_t more)
-{
-    atomic_store_explicit(n, atomic_load_explicit(n, memory_order_relaxed) + more, memory_order_relaxed);
-}
-
 /* Copies the current settings into the link. It runs at each read, so a reload takes effect with the peer's
  * next PING at the latest. */
 static inline void link_apply_new_settings(struct link *l)

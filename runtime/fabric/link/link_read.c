@@ -4,6 +4,7 @@
 #include "base/must.h"
 #include "delivery/train.h"
 #include "fabric/link/s2_layer_private.h"
+#include "client/host.h"
 
 #include <stdlib.h>
 
@@ -22,11 +23,11 @@ void link_free_incomplete_message(struct link *l)
 
 void link_count_in(struct link *l, size_t messages, size_t bytes)
 {
-    link_counter_add(&l->in_msgs, messages);
-    link_counter_add(&l->in_bytes, bytes);
+    counter_add(&l->in_msgs, messages);
+    counter_add(&l->in_bytes, bytes);
     struct delivery *d = delivery_on(l->params->delivery, l->conn.loop);
-    link_counter_add(&d->peer_in_msgs, messages);
-    link_counter_add(&d->peer_in_bytes, bytes);
+    counter_add(&d->peer_in_msgs, messages);
+    counter_add(&d->peer_in_bytes, bytes);
 }
 
 static slice rebase_slice(slice s, const uint8_t *from, const uint8_t *to)

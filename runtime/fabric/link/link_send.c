@@ -2,6 +2,7 @@
 #include "fabric/link/link_private.h"
 
 #include "delivery/train.h"
+#include "client/host.h"
 
 /* A peer closes the link for a longer line than its limit, which is taken to be the same as this server's. */
 static bool is_too_long(const struct link *l, size_t line)
@@ -56,8 +57,8 @@ size_t link_send(struct link *l, struct delivery *d, const struct codec_fabric_e
         link_charge_pace(l, d, &e->msg);
     outbox_unlock(o);
     if (sent) {
-        link_counter_add(&d->peer_out_msgs, 1);
-        link_counter_add(&d->peer_out_bytes, message_size(m));
+        counter_add(&d->peer_out_msgs, 1);
+        counter_add(&d->peer_out_bytes, message_size(m));
     } else if (invalid) {
         log_limited(l->params->log, LOG_WRN,
                     "A message was not sent to another server: its subject, reply or account has white "
@@ -92,8 +93,8 @@ size_t link_send_train(struct link *l, struct delivery *d, struct account *a, sl
     }
     *pending = o->pending;
     outbox_unlock(o);
-    link_counter_add(&d->peer_out_msgs, sent);
-    link_counter_add(&d->peer_out_bytes, bytes);
+    counter_add(&d->peer_out_msgs, sent);
+    counter_add(&d->peer_out_bytes, bytes);
     account_add(&cell->out_msgs, sent);
     account_add(&cell->out_bytes, bytes);
     return sent;

@@ -176,7 +176,7 @@ static bool requeue(struct delivery *d, struct origin *from, struct account *a,
     }
     groups[marked.group_count++] = own_mark(to, own);
     marked.groups = groups;
-    bool sent = send_frame(d, from, a, frame_via(from), &marked, m);
+    bool sent = send_frame(d, from, a, peers_get_origin_tag(from), &marked, m);
     free(groups);
     return sent;
 }
@@ -193,7 +193,7 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
      * one. */
     if (marks && from->no_echo && publisher_is_queue_member(d, from, a, m->subject))
         return send_frame(d, from, a, own_mark(to, own), to, m);
-    return send_frame(d, from, a, frame_via(from), to, m);
+    return send_frame(d, from, a, peers_get_origin_tag(from), to, m);
 }
 
 static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice)

@@ -10,13 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define STRINGS(json) (4 * (json).len + 1024) /* The arena size for the strings of a JSON document. */
-
-static void copy_text(char *to, size_t size, slice text)
-{
-    snprintf(to, size, "%.*s", LOG_SLICE(text));
-}
-
 /* ---- sending INFO and CONNECT ---- */
 
 static void put_permissions(const struct fabric *f, struct codec_info *info)
@@ -190,7 +183,7 @@ static bool negotiate_cluster_name(struct route *r, slice theirs, bool dynamic)
              (!dynamic || lower);
         adopted = ok;
         if (ok) {
-            copy_text(f->cluster, sizeof f->cluster, theirs);
+            link_copy_text(f->cluster, sizeof f->cluster, theirs);
             f->cluster_dynamic = dynamic;
         }
     }
@@ -252,7 +245,7 @@ static void note_duplicate_route(struct known_server *s, slice id)
     else
         /* Other addresses of the host name may lead to servers that are not known yet. */
         dial_skip_address(&s->dial, false);
-    copy_text(s->id, sizeof s->id, id);
+    link_copy_text(s->id, sizeof s->id, id);
 }
 
 static void on_first_info(struct route *r, const struct codec_info *info)
@@ -280,8 +273,8 @@ static void on_first_info(struct route *r, const struct codec_info *info)
     if (r->link.conn.closing)
         return;
     link_may_ping(&r->link);
-    copy_text(r->id, sizeof r->id, info->server_id);
-    copy_text(r->name, sizeof r->name, info->server_name);
+    link_copy_text(r->id, sizeof r->id, info->server_id);
+    link_copy_text(r->name, sizeof r->name, info->server_name);
     r->headers = info->headers;
     r->link.peer.traces = info->proto >= LINK_TRACES;
     r->leafs = info->ln || info->lnoc;
@@ -289,16 +282,16 @@ static void on_first_info(struct route *r, const struct codec_info *info)
     r->forgets_leafs = info->ln || info->lnocu;
     r->unnamed_leafs = info->ln;
     if (info->ip.len > 0)
-        copy_text(r->address, sizeof r->address, info->ip);
+        link_copy_text(r->address, sizeof r->address, info->ip);
     else
         snprintf(r->address, sizeof r->address, "nats-route://%s:%d/", r->link.ip, (int)info->port);
     r->port = info->port;
     route_store_permissions(r, info);
     r->gossip = info->gossip_mode;
     r->auth_required = info->auth_required;
-    copy_text(r->gateway_url, sizeof r->gateway_url, info->gateway_url);
+    link_copy_text(r->gateway_url, sizeof r->gateway_url, info->gateway_url);
     if (info->leafnode_urls.count > 0)
-        copy_text(r->leaf_url, sizeof r->leaf_url, info->leafnode_urls.items[0]);
+        link_copy_text(r->leaf_url, sizeof r->leaf_url, info->leafnode_urls.items[0]);
     route_set_urls(r, info);
     r->received_info = true;
     if (!pool_negotiate(r, info))
@@ -354,7 +347,7 @@ static void on_dedicated_account(struct route *r, const struct codec_info *info)
 static void dispatch_info(struct route *r, const struct codec_info *info)
 {
     char id[ROUTE_TEXT];
-    copy_text(id, sizeof id, info->server_id);
+    link_copy_text(id, sizeof id, info->server_id);
     if (!r->received_info) {
         on_first_info(r, info);
     } else if (info->route_acc_add_reqid.len > 0) {
@@ -382,7 +375,7 @@ static void dispatch_info(struct route *r, const struct codec_info *info)
 void route_on_info(struct link *l, slice json)
 {
     struct route *r = route_of(l);
-    size_t room = STRINGS(json);
+    size_t room = LINK_JSON_ROOM(json);
     void *strings = must_malloc(room);
     struct codec_arena arena = codec_arena_on(strings, room);
     struct codec_info info = {0};

@@ -83,12 +83,7 @@ struct route_permissions *route_permissions_new(const struct codec_permission *i
     return r;
 }
 
-static void free_permissions(struct epoch_node *n)
-{
-    free(n);
-}
-
-static bool strings_eq(const struct codec_json_strings *a, const struct codec_json_strings *b)
+bool route_strings_equal(const struct codec_json_strings *a, const struct codec_json_strings *b)
 {
     bool same = a->count == b->count;
     for (size_t i = 0; same && i < a->count; i++)
@@ -100,7 +95,7 @@ static bool permission_eq(const struct codec_permission *a, const struct codec_p
 {
     if (a == NULL || b == NULL)
         return a == b;
-    return strings_eq(&a->allow, &b->allow) && strings_eq(&a->deny, &b->deny);
+    return route_strings_equal(&a->allow, &b->allow) && route_strings_equal(&a->deny, &b->deny);
 }
 
 void fabric_set_permissions(struct fabric *f, const struct codec_permission *import,
@@ -113,7 +108,7 @@ void fabric_set_permissions(struct fabric *f, const struct codec_permission *imp
     struct route_permissions *new = route_permissions_new(import, export);
     new->number = old->number + 1;
     atomic_store_explicit(&f->permissions, new, memory_order_release);
-    epoch_retire(&l->reader, &old->dead, free_permissions);
+    epoch_retire(&l->reader, &old->dead, link_free_retired);
     fabric_renew_routes(f);
 }
 
@@ -151,6 +146,6 @@ bool route_store_permissions(struct route *r, const struct codec_info *info)
     bool more = old != NULL && !slice_eq(old->export, new->export);
     atomic_store_explicit(&r->peer_permissions, new, memory_order_release);
     if (old != NULL)
-        epoch_retire(&r->link.conn.loop->reader, &old->dead, free_permissions);
+        epoch_retire(&r->link.conn.loop->reader, &old->dead, link_free_retired);
     return more;
 }

@@ -300,6 +300,8 @@ void servers_stop(struct fabric *f);
 void servers_set(struct fabric *f, const struct fabric_url *urls, size_t count);
 /* Frees the known servers after the loops have ended. */
 void servers_free(struct fabric *f);
+/* [online] Returns whether a registered route was dialled for this server. */
+bool servers_has_route(const struct fabric *f, const struct known_server *s);
 /* [the route's loop] Dials a server that `by` has gossiped, for a pinned account or (empty) for the pool. */
 void servers_discovered(const struct route *by, slice host, uint16_t port, slice account, uint8_t gossip);
 /* [the route's loop] Dials another pool connection to the server of the dialled route `r`. */
@@ -360,6 +362,7 @@ void route_apply_settings(struct route *r);
 bool route_permits_subject(const struct codec_permission *p, slice subject);
 /* Returns whether `p` (may be NULL) lets a message cross. The interest in it may be wider than the lists. */
 bool route_permits_message(const struct codec_permission *p, slice subject);
+bool route_strings_equal(const struct codec_json_strings *a, const struct codec_json_strings *b);
 /* Returns a copy of the permissions in one allocation. */
 struct route_permissions *route_permissions_new(const struct codec_permission *import,
                                                 const struct codec_permission *export);

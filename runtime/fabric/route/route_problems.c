@@ -13,12 +13,7 @@ static bool is_configured(const struct known_server *s)
 
 static bool is_connected(const struct fabric *f, const struct known_server *s)
 {
-    const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
-    for (size_t i = 0; set != NULL && i < set->count; i++) {
-        if (set->routes[i]->link.dial == &s->dial)
-            return true;
-    }
-    return fabric_knows(f, s->id, s->account);
+    return servers_has_route(f, s) || fabric_knows(f, s->id, s->account);
 }
 
 /* One address that never replies need not split the cluster: it can be this server's public address, or that

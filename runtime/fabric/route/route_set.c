@@ -32,11 +32,6 @@ void fabric_renamed(struct fabric *f, const struct route *by, struct net_loop *l
 
 /* ---- the set of connected routes ---- */
 
-static void free_set(struct epoch_node *n)
-{
-    free(n);
-}
-
 static struct route_set *set_with(const struct route_set *old, struct route *add)
 {
     size_t count = old == NULL ? 0 : old->count, size = sizeof *old + count * sizeof(struct route *);
@@ -68,7 +63,7 @@ static void publish(struct fabric *f, struct route_set *set, struct epoch_reader
     struct route_set *old = atomic_load_explicit(&f->routes, memory_order_relaxed);
     atomic_store_explicit(&f->routes, set, memory_order_release);
     if (old != NULL)
-        epoch_retire(r, &old->dead, free_set);
+        epoch_retire(r, &old->dead, link_free_retired);
 }
 
 bool route_set_is_first(const struct route_set *set, size_t at)

@@ -76,11 +76,6 @@ static bool same_accounts(const struct pinned_accounts *own, const slice *accoun
     return i == count && i == own->count;
 }
 
-static void free_pinned_accounts(struct epoch_node *n)
-{
-    free(n);
-}
-
 void fabric_set_pool(struct fabric *f, unsigned size, const slice *accounts, size_t count)
 {
     struct pinned_accounts *old = atomic_load(&f->own), *own;
@@ -96,7 +91,7 @@ void fabric_set_pool(struct fabric *f, unsigned size, const slice *accounts, siz
     }
     atomic_fetch_add(&f->pool_number, 1);
     close_unwanted_routes(f);
-    epoch_retire(&f->options.params.loops->loops[0].reader, &old->dead, free_pinned_accounts);
+    epoch_retire(&f->options.params.loops->loops[0].reader, &old->dead, link_free_retired);
 }
 
 void fabric_set_tls(struct fabric *f, struct net_tls_context *tls, slice name)
@@ -118,11 +113,6 @@ void fabric_set_tls(struct fabric *f, struct net_tls_context *tls, slice name)
 
 /* ---- the advertised addresses and the dial settings ---- */
 
-static void free_address(struct epoch_node *n)
-{
-    free(n);
-}
-
 void fabric_set_address(struct fabric *f, slice host, int64_t port, bool advertised)
 {
     struct route_address *old = atomic_load(&f->address), *new = must_malloc(sizeof *new + host.len);
@@ -131,21 +121,13 @@ void fabric_set_address(struct fabric *f, slice host, int64_t port, bool adverti
     new->host = bytes_keep(&at, host);
     atomic_store(&f->address, new);
     if (old != NULL)
-        epoch_retire(&f->options.params.loops->loops[0].reader, &old->dead, free_address);
+        epoch_retire(&f->options.params.loops->loops[0].reader, &old->dead, link_free_retired);
 }
 
 void fabric_set_dialling(struct fabric *f, bool backoff, unsigned retries)
 {
     f->dialling.backoff = backoff;
     atomic_store(&f->retries, retries);
-}
-
-static bool same_strings(const struct codec_json_strings *a, const struct codec_json_strings *b)
-{
-    bool same = a->count == b->count;
-    for (size_t i = 0; same && i < a->count; i++)
-        same = slice_eq(a->items[i], b->items[i]);
-    return same;
 }
 
 void fabric_free_client_urls(struct epoch_node *n)
@@ -164,8 +146,8 @@ void fabric_set_client_urls(struct fabric *f, const struct client_places *urls, 
     struct epoch_reader *reader = &f->options.params.loops->loops[0].reader;
     struct own_client_urls *old = atomic_load(&f->client_urls);
     const struct client_places *told = advertises ? urls : &none;
-    if (old != NULL && old->advertises == advertises && same_strings(&old->urls.plain, &told->plain) &&
-        same_strings(&old->urls.websocket, &told->websocket))
+    if (old != NULL && old->advertises == advertises && route_strings_equal(&old->urls.plain, &told->plain) &&
+        route_strings_equal(&old->urls.websocket, &told->websocket))
         return;
     struct own_client_urls *new = must_malloc(sizeof *new);
     *new = (struct own_client_urls){.number = old == NULL ? 1 : old->number + 1,

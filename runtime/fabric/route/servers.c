@@ -77,14 +77,9 @@ static void add_server(struct fabric *f, struct known_server *s)
     dial_begin(&s->dial);
 }
 
-static bool same_host_and_port(const struct fabric_url *a, const struct fabric_url *b)
-{
-    return a->port == b->port && slice_eq(a->host, b->host);
-}
-
 static bool same_url(const struct fabric_url *a, const struct fabric_url *b)
 {
-    return same_host_and_port(a, b) && slice_eq(a->user, b->user) && slice_eq(a->password, b->password);
+    return dial_same_host_and_port(a, b) && slice_eq(a->user, b->user) && slice_eq(a->password, b->password);
 }
 
 /* ---- configured servers ---- */
@@ -119,7 +114,7 @@ static void add_explicit(struct fabric *f, const struct fabric_url *url, slice a
     dial_configured_url(f, url, account);
 }
 
-static bool has_route(const struct fabric *f, const struct known_server *s)
+bool servers_has_route(const struct fabric *f, const struct known_server *s)
 {
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
@@ -137,7 +132,7 @@ void servers_dial_other_addresses(struct route *r)
         own->dial.found < SPLIT_ADDRESSES)
         return;
     for (const struct known_server *s = f->servers; s != NULL; s = s->next) {
-        if (!s->extra && is_dialled_at_configured_url(s, &own->url, own->account) && !has_route(f, s))
+        if (!s->extra && is_dialled_at_configured_url(s, &own->url, own->account) && !servers_has_route(f, s))
             return;
     }
     dial_configured_url(f, &own->url, own->account);
@@ -223,8 +218,8 @@ void servers_free(struct fabric *f)
 static bool refresh_existing_dial(const struct fabric *f, const struct known_server *new)
 {
     struct known_server *s = f->servers;
-    while (s != NULL &&
-           (s->dial.over || !same_host_and_port(&s->url, &new->url) || !slice_eq(s->account, new->account)))
+    while (s != NULL && (s->dial.over || !dial_same_host_and_port(&s->url, &new->url) ||
+                         !slice_eq(s->account, new->account)))
         s = s->next;
     if (s != NULL && s->dial.tries > 0)
         s->dial.tries = s->dial.attempts + new->dial.tries;

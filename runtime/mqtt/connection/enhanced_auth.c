@@ -10,6 +10,7 @@
 #include "mqtt/connection/connection_private.h"
 
 #include "base/must.h"
+#include "codec/bytes.h"
 #include <stdlib.h>
 
 /* The options of a CONNECT, kept until the client has sent its signature. */
@@ -18,24 +19,16 @@ struct mqtt_auth_exchange {
     uint8_t bytes[];
 };
 
-static slice copy(uint8_t **at, slice text)
-{
-    uint8_t *to = *at;
-    memcpy(to, slice_ptr(text), text.len);
-    *at += text.len;
-    return slice_make(to, text.len);
-}
-
 /* Allocates an exchange with a copy of the options. `who` is a public key or a JWT. */
 static struct mqtt_auth_exchange *new_exchange(const struct codec_connect *said, slice who)
 {
     struct mqtt_auth_exchange *p = must_malloc(sizeof *p + said->name.len + who.len);
     uint8_t *at = p->bytes;
     p->said = *said;
-    p->said.name = copy(&at, said->name);
+    p->said.name = bytes_keep(&at, said->name);
     p->said.user = p->said.pass = p->said.auth_token = p->said.jwt = p->said.nkey = SLICE_EMPTY;
     bool is_token = who.len > 0 && memchr(who.ptr, '.', who.len) != NULL;
-    *(is_token ? &p->said.jwt : &p->said.nkey) = copy(&at, who);
+    *(is_token ? &p->said.jwt : &p->said.nkey) = bytes_keep(&at, who);
     return p;
 }
 

@@ -18,11 +18,6 @@
 
 /* ---- text in header lines ---- */
 
-bool mqtt_fits_header(slice value)
-{
-    return codec_headers_value_is_valid(value);
-}
-
 /* Ignores letter case, since some readers of headers do. */
 static bool has_prefix(slice name, const char *prefix)
 {
@@ -117,7 +112,7 @@ void mqtt_properties_read(slice properties, int64_t now_ms, struct codec_out *li
             put_user_property(lines, p.text, p.pair);
             break;
         case CODEC_MQTT_CONTENT_TYPE:
-            if (mqtt_fits_header(p.text) && has_only_allowed_mqtt_characters(p.text))
+            if (codec_headers_value_is_valid(p.text) && has_only_allowed_mqtt_characters(p.text))
                 put_line(lines, SLICE_LIT(OWN "Content-Type"), p.text);
             else
                 put_base64_line(lines, OWN "Content-Type64:", p.text);

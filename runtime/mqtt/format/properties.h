@@ -40,9 +40,6 @@ void mqtt_properties_write(slice hdr, slice reply, bool stored, int64_t now_ms, 
  */
 void mqtt_properties_lines(slice hdr, struct codec_out *lines);
 
-/* Returns whether a header line carries this value unchanged. */
-bool mqtt_fits_header(slice value);
-
 /* Returns when a message expires, in ms of Unix time; 0: never. */
 int64_t mqtt_expiry_of(slice hdr);
 /* Returns whether the message has an expiry, and that is not later than `now_ms`. */

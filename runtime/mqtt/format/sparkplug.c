@@ -1,18 +1,14 @@
 #include "mqtt/format/sparkplug.h"
 
-static bool begins(slice s, const char *with)
-{
-    size_t n = strlen(with);
-    return s.len >= n && memcmp(s.ptr, with, n) == 0;
-}
+#include "store/format/bytes.h"
 
 struct sparkplug sparkplug_of(slice subject)
 {
-    struct sparkplug out = {.certificate = begins(subject, SPARKPLUG_CERTIFICATES)};
+    struct sparkplug out = {.certificate = slice_starts(subject, SLICE_LIT(SPARKPLUG_CERTIFICATES))};
     slice rest = out.certificate ? slice_from(subject, sizeof SPARKPLUG_CERTIFICATES - 1) : subject,
           kind = SLICE_EMPTY;
     size_t levels = 1, from = 0;
-    if (!begins(rest, "spBv1//0."))
+    if (!slice_starts(rest, SLICE_LIT("spBv1//0.")))
         return (struct sparkplug){.birth = false};
     rest = slice_from(rest, 9);
     for (size_t i = 0; i <= rest.len; i++) {
@@ -44,15 +40,6 @@ static bool read_varint(slice *in, uint64_t *out)
     return false;
 }
 
-static size_t put_varint(uint8_t *out, uint64_t n)
-{
-    size_t len = 0;
-    for (; n >= 0x80; n >>= 7)
-        out[len++] = (uint8_t)(n | 0x80);
-    out[len++] = (uint8_t)n;
-    return len;
-}
-
 /* Advances `in` past the value of one field of this wire type. Returns false if the value is malformed. */
 static bool skip_value(slice *in, unsigned wire)
 {
@@ -82,7 +69,7 @@ size_t sparkplug_death(slice payload, uint64_t ms, uint8_t *out)
     size_t n = from;
     memcpy(out, slice_ptr(payload), from);
     out[n++] = 8;
-    n += put_varint(out + n, ms);
+    n += put_uv(out + n, ms);
     memcpy(out + n, slice_ptr(payload) + to, payload.len - to);
     return n + payload.len - to;
 }

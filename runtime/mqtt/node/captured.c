@@ -51,7 +51,7 @@ bool hosted_store_captured_message(struct hosted_stream *h, struct stream_publis
 {
     struct stream_message *m = &p->message;
     struct queue_order order;
-    struct byte_buf hdr = {0};
+    SCOPED_BUF hdr = {0};
     if (!hosted_stream_leads(h) || !queue_order_read(m->reply, &order))
         return stream_publish(h->engine, p, now);
     struct table *numbers = get_message_numbers_by_publisher(h, now);
@@ -68,6 +68,5 @@ bool hosted_store_captured_message(struct hosted_stream *h, struct stream_publis
         reply_out_of_order(h, m->reply);
     else if ((taken = stream_publish(h->engine, p, now)) && number != QUEUE_NUMBER_REPEATED)
         queue_numbers_note(numbers, &order);
-    buf_free(&hdr);
     return taken;
 }

@@ -319,7 +319,7 @@ bool forward_write_headers(const struct forward_message *m, slice hdr, enum forw
 static bool store_copy_of_republished_msg(struct hosted_stream *h, const struct stream_message *m,
                                           unsigned keeps)
 {
-    struct byte_buf hdr = {0};
+    SCOPED_BUF hdr = {0};
     mqtt_put_inherited_header_lines(m->hdr, keeps | MQTT_KEEPS_REPLY, &hdr);
     if (!hdr.failed && memmem(hdr.ptr, hdr.len, "Nmqtt-Reply", sizeof "Nmqtt-Reply" - 1) != NULL)
         buf_slice(&hdr, SLICE_LIT(MQTT_UNVOUCHED_LINE));
@@ -327,11 +327,8 @@ static bool store_copy_of_republished_msg(struct hosted_stream *h, const struct 
     const struct js_outgoing out = {
         .to = m->subject, .reply = m->reply, .hdr = buf_view(&hdr), .data = m->data};
     const struct message copy = {.subject = out.to, .reply = out.reply, .hdr = out.hdr, .data = out.data};
-    const bool is_taken =
-        !hdr.failed && (mqtt_relay_submit_copy(h->shard->delivery, h->account, &copy, NULL) ||
-                        js_shard_send(h->shard, h->account, &out) == DELIVERY_YES);
-    buf_free(&hdr);
-    return is_taken;
+    return !hdr.failed && (mqtt_relay_submit_copy(h->shard->delivery, h->account, &copy, NULL) ||
+                           js_shard_send(h->shard, h->account, &out) == DELIVERY_YES);
 }
 
 static bool does_domain_have_mqtt_msgs(const struct hosted_stream *h)

@@ -7,6 +7,7 @@
 #include "mqtt/retained/sync.h"
 #include "mqtt/publish/publish.h"
 
+#include <midge/headers.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -164,14 +165,15 @@ static void retain(const struct mqtt_publisher *s, const struct mqtt_publication
     mqtt_topic_of(subject, topic);
     snprintf(flags, sizeof flags, "%s%x", p->payload.len == 0 ? "-" : "", 1u | (unsigned)p->qos << 1);
     codec_out_put(&hdr, SLICE_LIT("NATS/1.0\r\nNmqtt-RTopic:"));
-    codec_out_put(&hdr,
-                  mqtt_fits_header(slice_make(topic, topic_len)) ? slice_make(topic, topic_len) : subject);
+    codec_out_put(&hdr, codec_headers_value_is_valid(slice_make(topic, topic_len))
+                            ? slice_make(topic, topic_len)
+                            : subject);
     codec_out_put(&hdr, SLICE_LIT("\r\nNmqtt-RFlags:"));
     codec_out_put(&hdr, slice_str(flags));
     codec_out_put(&hdr, SLICE_LIT("\r\nNmqtt-ROrigin:"));
     codec_out_put(&hdr, slice_str(s->account->host->node));
     /* A reload applies the permissions of the configured user with this name to the message. */
-    if (s->user.len > 0 && !s->has_token && mqtt_fits_header(s->user)) {
+    if (s->user.len > 0 && !s->has_token && codec_headers_value_is_valid(s->user)) {
         codec_out_put(&hdr, SLICE_LIT("\r\nNmqtt-RSource:"));
         codec_out_put(&hdr, s->user);
     }

@@ -77,7 +77,7 @@ void queue_entry_stored(struct queues *t, struct queue *q, uint64_t seq)
 void queues_remove_obsolete(struct queues *t)
 {
     enum { OBSOLETE_MAX = 1 << 16 };
-    struct byte_buf list = t->term.obsolete;
+    SCOPED_BUF list = t->term.obsolete;
     struct byte_reader r = byte_reader_of(buf_view(&list));
     size_t done = 0;
     t->term.obsolete = (struct byte_buf){0};
@@ -94,7 +94,6 @@ void queues_remove_obsolete(struct queues *t)
     /* The engine reloads its state, and then finds the obsolete entries again. */
     if (list.failed || list.len - done > OBSOLETE_MAX * sizeof(uint64_t))
         t->state = QUEUES_STALE;
-    buf_free(&list);
 }
 
 /* An entry that cannot be read stays in the stream until its session writes another. */

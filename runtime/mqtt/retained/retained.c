@@ -427,7 +427,7 @@ static void delete_markers_peers_have_pulled(struct mqtt_retained *r, struct net
     SCOPED_BUF waiting = {0};
     int64_t oldest = mqtt_wall_ns(r->account->host) - MQTT_PEER_FORGET;
     pthread_mutex_lock(&r->lock);
-    struct byte_buf all = r->awaited;
+    SCOPED_BUF all = r->awaited;
     r->awaited = (struct byte_buf){0};
     pthread_mutex_unlock(&r->lock);
     for (size_t at = 0; at + sizeof k <= all.len; at += sizeof k) {
@@ -441,7 +441,6 @@ static void delete_markers_peers_have_pulled(struct mqtt_retained *r, struct net
     pthread_mutex_lock(&r->lock);
     buf_slice(&r->awaited, buf_view(&waiting));
     pthread_mutex_unlock(&r->lock);
-    buf_free(&all);
 }
 
 void mqtt_retained_delete_markers(struct mqtt_account *a, struct net_loop *l)
@@ -449,7 +448,7 @@ void mqtt_retained_delete_markers(struct mqtt_account *a, struct net_loop *l)
     struct mqtt_retained *r = a->retained;
     delete_markers_peers_have_pulled(r, l);
     pthread_mutex_lock(&r->lock);
-    struct byte_buf all = r->markers;
+    SCOPED_BUF all = r->markers;
     size_t due = r->markers_due / 8 < MARKERS_AT_ONCE ? r->markers_due : (size_t)8 * MARKERS_AT_ONCE;
     r->markers = (struct byte_buf){0};
     if (all.len > due)
@@ -458,7 +457,6 @@ void mqtt_retained_delete_markers(struct mqtt_account *a, struct net_loop *l)
     pthread_mutex_unlock(&r->lock);
     for (size_t at = 0; at < due; at += 8)
         delete_seq(a, l, get_u64(all.ptr + at));
-    buf_free(&all);
 }
 
 static void free_tree(struct mqtt_node *root)

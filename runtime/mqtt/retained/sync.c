@@ -140,7 +140,7 @@ void sync_put_lines(slice hdr, struct mqtt_stamp stamp, struct byte_buf *out)
 
 void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, const struct message *stored)
 {
-    struct byte_buf hdr = {0};
+    SCOPED_BUF hdr = {0};
     if (y == NULL || !slice_starts(stored->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)) ||
         d->depth + 1 == DELIVERY_DEPTH_MAX)
         return;
@@ -169,7 +169,6 @@ void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, 
     }
     d->depth--;
     body_drop(m.body);
-    buf_free(&hdr);
 }
 
 /* ---- peers ---- */

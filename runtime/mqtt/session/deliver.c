@@ -240,12 +240,6 @@ static bool must_withhold_stored_message(const struct delivery *d, struct client
     return to->principal.denies_reading && client_must_withhold_stored_message(to, d, sub_queue(sub), m);
 }
 
-static bool begins(slice s, const char *with)
-{
-    size_t n = strlen(with);
-    return s.len >= n && memcmp(s.ptr, with, n) == 0;
-}
-
 void mqtt_note_declined(struct client *member)
 {
     const int64_t apart = 600 * NS_PER_SECOND;
@@ -268,7 +262,7 @@ void mqtt_note_declined(struct client *member)
 static bool sub_wants_live_message(const struct sub *sub, const struct origin *from, const struct message *m)
 {
     slice subject = message_shown(m);
-    if (from->from == FROM_INTERNAL && begins(m->reply, "$JS.ACK."))
+    if (from->from == FROM_INTERNAL && slice_starts(m->reply, SLICE_LIT("$JS.ACK.")))
         return false; /* This is a JetStream consumer's delivery for another client. */
     if ((sub->max & MQTT_NO_LOCAL) && from->self == (const void *)sub->target)
         return false;

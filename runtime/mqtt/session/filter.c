@@ -108,11 +108,6 @@ bool mqtt_filter_inherits(const struct mqtt_session *s, const struct mqtt_filter
             mqtt_filter_position(s, f, mqtt_filter_parts(f) - 1) < f->own_from);
 }
 
-static slice part_of(const struct mqtt_filter *f, size_t part)
-{
-    return part == 0 ? f->subject : mqtt_parent_of(f->subject);
-}
-
 /* A part of a filter is its own subject (0) or its parent topic (1). This makes a part of `heir` take over
  * the undelivered messages of a part of `old`, by moving its position back. Returns false on allocation
  * failure. */
@@ -122,7 +117,7 @@ static bool inherit(struct mqtt_session *s, struct mqtt_filter *heir, size_t par
     struct byte_buf list = {0};
     bool inherits = mqtt_filter_inherits(s, heir);
     buf_slice(&list, inherits ? slice_str(heir->inherited) : SLICE_EMPTY);
-    buf_slice(&list, part_of(old, old_part));
+    buf_slice(&list, mqtt_filter_part(old, old_part));
     buf_bytes(&list, " ", sizeof " ");
     if (list.failed) {
         buf_free(&list);
@@ -151,7 +146,7 @@ void mqtt_filter_bequeath(struct mqtt_session *s, struct mqtt_filter *f)
             size_t part = i / mqtt_filter_parts(f), old = i % mqtt_filter_parts(f);
             uint64_t start = mqtt_filter_inherits(s, heir) ? heir->own_from : heir->positions[part];
             if (f->positions[old] >= start || added > INHERITED_MAX ||
-                !codec_subject_collide(part_of(heir, part), part_of(f, old)))
+                !codec_subject_collide(mqtt_filter_part(heir, part), mqtt_filter_part(f, old)))
                 continue;
             added += f->subject.len + FILTER_BYTES;
             if (!inherit(s, heir, part, f, old))

@@ -206,17 +206,12 @@ void mqtt_reader_authorize(struct mqtt_session *s)
     mqtt_reader_stop(s);
 }
 
-static slice subject_of(const struct mqtt_filter *f, size_t part)
-{
-    return part == 0 ? f->subject : mqtt_parent_of(f->subject);
-}
-
 /* Returns whether the user's permissions allow only some of the messages that this part of the filter
  * matches. It returns false for a filter that is forbidden altogether, which keeps its messages until it is
  * allowed again. */
 static bool is_restricted(const struct mqtt_session *s, const struct mqtt_filter *f, size_t part)
 {
-    slice rules = rules_of(s), subject = subject_of(f, part);
+    slice rules = rules_of(s), subject = mqtt_filter_part(f, part);
     if (rules.len == 0 || !client_may_subscribe_part(s->client, f->subject, SLICE_EMPTY))
         return false;
     return !client_may_subscribe(s->client, subject, SLICE_EMPTY) ||
@@ -230,7 +225,7 @@ static bool overlaps_restricted_filter(const void *session, slice pattern)
     {
         for (size_t part = 0; part < mqtt_filter_parts(f); part++) {
             if ((f->access & MQTT_ACCESS_RESTRICTED << part) &&
-                codec_subject_collide(pattern, subject_of(f, part)))
+                codec_subject_collide(pattern, mqtt_filter_part(f, part)))
                 return true;
         }
     }
@@ -452,7 +447,7 @@ static void write_queue_spec(struct mqtt_session *s, struct queue_spec spec, str
             uint64_t position = mqtt_filter_position(s, f, part),
                      resumed = position < floor ? position : floor;
             const struct queue_filter_spec filter = {
-                .subject = subject_of(f, part),
+                .subject = mqtt_filter_part(f, part),
                 .parent = part == 1,
                 .paused = f->access & MQTT_ACCESS_FORBIDDEN,
                 .restricted = spec.rules.len > 0 && (f->access & MQTT_ACCESS_RESTRICTED << part),

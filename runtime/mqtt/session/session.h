@@ -198,6 +198,11 @@ static inline size_t mqtt_filter_parts(const struct mqtt_filter *f)
                                                               : 1;
 }
 
+static inline slice mqtt_filter_part(const struct mqtt_filter *f, size_t part)
+{
+    return part == 0 ? f->subject : mqtt_parent_of(f->subject);
+}
+
 struct mqtt_filter *mqtt_filter_add(struct mqtt_session *s, slice key);
 /* Leaves the waiting messages of a filter that is about to be removed to the filters that also match them. */
 void mqtt_filter_bequeath(struct mqtt_session *s, struct mqtt_filter *f);
