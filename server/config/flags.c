@@ -1,4 +1,5 @@
 #include "server/config/flags.h"
+#include "codec/bytes.h"
 #include "server/config/tools.h"
 #include "base/arena.h"
 #include "server/config/options_read_private.h"
@@ -6,7 +7,6 @@
 #include <midge/memory.h>
 #include <midge/quote.h>
 #include <stdlib.h>
-#include <strings.h>
 
 /* ---- the table --------------------------------------------------------------------------------------------
  */
@@ -192,8 +192,8 @@ static slice quoted(struct arena *arena, slice s)
 static bool set_bool(const struct flag_name *f, const slice *value, struct flags *out, struct arena *arena,
                      slice *error)
 {
-    const bool is_optional = f->id == FLAG_TLS_VERIFY && value != NULL && value->len == strlen("optional") &&
-                             strncasecmp((const char *)value->ptr, "optional", value->len) == 0;
+    const bool is_optional =
+        f->id == FLAG_TLS_VERIFY && value != NULL && bytes_equal_folded(*value, SLICE_LIT("optional"));
     bool on = !is_optional;
     out->values[f->id].text = is_optional ? *value : SLICE_EMPTY;
     if (value != NULL && !is_optional && !parse_bool(*value, &on)) {
@@ -279,19 +279,11 @@ bool flags_parse(int argc, char *const *argv, struct flags *out, struct arena *a
 /* ---- what is asked for ------------------------------------------------------------------------------------
  */
 
-static bool is_word(slice s, const char *want)
-{
-    if (s.len != strlen(want))
-        return false;
-    for (size_t i = 0; i < s.len; i++)
-        if ((s.ptr[i] | 0x20) != (uint8_t)want[i])
-            return false;
-    return true;
-}
-
 enum flags_action flags_action_of_word(slice word)
 {
-    return is_word(word, "version") ? FLAGS_VERSION : is_word(word, "help") ? FLAGS_HELP : FLAGS_BAD;
+    return bytes_equal_folded(word, SLICE_LIT("version")) ? FLAGS_VERSION
+           : bytes_equal_folded(word, SLICE_LIT("help"))  ? FLAGS_HELP
+                                                          : FLAGS_BAD;
 }
 
 static enum flags_action refuse_word(slice word, struct arena *arena, slice *error)

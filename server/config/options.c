@@ -226,7 +226,7 @@ bool options_plaintext_passwords(const struct options *o)
 {
     if (o->password.len > 0 && !is_bcrypt(o->password))
         return true;
-    bool mapped = o->tls != NULL && o->tls->verify_and_map;
+    bool mapped = opt_tls_maps_users(o->tls);
     for (size_t i = 0; i < o->user_count; i++) {
         const struct user_config *u = &o->users[i];
         if ((u->nkey.len == 0 && !is_bcrypt(u->password) && !(mapped && u->password.len == 0)) ||

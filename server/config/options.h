@@ -107,6 +107,17 @@ struct opt_tls {
     struct opt_ocsp_peer ocsp_peer;
 };
 
+/* Both accept NULL, which stands for a listener without TLS. */
+static inline bool opt_tls_verifies(const struct opt_tls *tls)
+{
+    return tls != NULL && tls->verify;
+}
+
+static inline bool opt_tls_maps_users(const struct opt_tls *tls)
+{
+    return tls != NULL && tls->verify_and_map;
+}
+
 /* ocsp: whether the server shows, beside its certificate, that it still holds. */
 enum opt_ocsp_mode {
     OPT_OCSP_DEFAULT, /* nothing said: as AUTO */

@@ -1,20 +1,8 @@
 /* client_advertise: what clients are told instead of where the server listens. */
 #include "base/arena.h"
 #include "base/address.h"
-#include "server/config/options.h"
+#include "server/config/options_read_private.h"
 #include <limits.h>
-
-#define S(s) (int)(s).len, (const char *)(s).ptr
-
-/* Blanks and tabs at both ends off. */
-static slice trim(slice s)
-{
-    while (s.len > 0 && (s.ptr[0] == ' ' || s.ptr[0] == '\t'))
-        s = slice_from(s, 1);
-    while (s.len > 0 && (s.ptr[s.len - 1] == ' ' || s.ptr[s.len - 1] == '\t'))
-        s.len--;
-    return s;
-}
 
 static const char *const flaws[] = {
     [ADDRESS_TOO_MANY_COLONS] = "too many colons in address",
@@ -32,14 +20,14 @@ const char *options_advertise(const struct options *o, int default_port, slice *
         const uint8_t *bracket = memchr(given.ptr, ']', given.len); /* Without a port, the rest is ignored. */
         a = address_read(slice_first(given, (size_t)(bracket - given.ptr) + 1));
     }
-    slice text = trim(a.port), error = SLICE_EMPTY;
+    slice text = opt_trim(a.port), error = SLICE_EMPTY;
     int64_t number = 0;
-    *host = trim(a.host);
+    *host = opt_trim(a.host);
     if (a.flaw != ADDRESS_OK)
-        error = arena_printf(o->arena, "address %.*s: %s", S(o->client_advertise), flaws[a.flaw]);
+        error = arena_printf(o->arena, "address %.*s: %s", OPT_S(o->client_advertise), flaws[a.flaw]);
     else if (a.has_port &&
              (!address_read_port(text, PORT_SIGNED, &number) || number < INT_MIN || number > INT_MAX))
-        error = arena_printf(o->arena, "strconv.Atoi: parsing \"%.*s\": invalid syntax", S(text));
+        error = arena_printf(o->arena, "strconv.Atoi: parsing \"%.*s\": invalid syntax", OPT_S(text));
     *port = number == 0 || number == -1 ? default_port : number;
     return error.ptr == NULL ? NULL : (const char *)error.ptr;
 }

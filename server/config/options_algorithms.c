@@ -27,7 +27,7 @@ bool opt_read_algorithms(struct opt_reader *r, void *into, const struct cfg_entr
 {
     struct options *o = into;
     const struct cfg_value *v = e->value;
-    const size_t count = v->type == CFG_LIST ? v->list->count : 1;
+    const size_t count = opt_value_count(v);
     slice *names = arena_array(r->arena, count + 1, sizeof *names);
     unsigned allowed = 0;
     for (size_t i = 0; names != NULL && i < count; i++) {
@@ -55,7 +55,7 @@ static void fail(struct key_check *c, const char *what, const char *before, cons
 {
     const slice text = arena_printf(c->o->arena, "%s %s%s", what, before, why);
     if (c->error == NULL)
-        c->error = text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
+        c->error = opt_message(text);
 }
 
 static void check_algorithm_is_supported(struct key_check *c, const char *what, enum nkey_alg alg)

@@ -275,15 +275,6 @@ static bool apply_listen(struct opt_reader *r, slice text)
     return true;
 }
 
-static slice without_blanks(slice s)
-{
-    while (s.len > 0 && (s.ptr[0] == ' ' || s.ptr[0] == '\t'))
-        s = slice_from(s, 1);
-    while (s.len > 0 && (s.ptr[s.len - 1] == ' ' || s.ptr[s.len - 1] == '\t'))
-        s.len--;
-    return s;
-}
-
 /* Applies -routes, a comma-separated list of URLs that replaces the routes of the configuration file. */
 static bool apply_routes(struct opt_reader *r, slice text)
 {
@@ -297,7 +288,7 @@ static bool apply_routes(struct opt_reader *r, slice text)
         const uint8_t *comma = memchr(text.ptr, ',', text.len);
         slice one = comma == NULL ? text : slice_first(text, (size_t)(comma - text.ptr));
         text = slice_from(text, one.len + (comma != NULL));
-        if (!opt_read_url(r, without_blanks(one), 0, &c->routes[c->route_count]) ||
+        if (!opt_read_url(r, opt_trim(one), 0, &c->routes[c->route_count]) ||
             c->routes[c->route_count++].no_port)
             return bare_error(r, "missing port in address");
     }

@@ -1,10 +1,10 @@
 /* How routes and leaf nodes compress: docs/spec/config.md 2.4, docs/spec/fabric.md 2.1. */
 #include "server/config/options_compression.h"
 
+#include "codec/bytes.h"
 #include "server/config/options_read_private.h"
 
 #include <midge/duration.h>
-#include <strings.h>
 
 static bool set_mode(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
@@ -62,12 +62,6 @@ bool opt_read_compression(struct opt_reader *r, const struct cfg_entry *e, struc
 
 /* ---- conversion to settings ---- */
 
-/* Returns whether the text equals the word, ignoring case. */
-static bool is_word(slice text, const char *word)
-{
-    return text.len == strlen(word) && strncasecmp((const char *)text.ptr, word, text.len) == 0;
-}
-
 static enum compression_mode mode_of(slice text, enum compression_mode on)
 {
     static const struct {
@@ -88,11 +82,13 @@ static enum compression_mode mode_of(slice text, enum compression_mode on)
                {"best", COMPRESSION_BEST},
                {"s2_best", COMPRESSION_BEST}};
     for (size_t i = 0; i < countof(all); i++) {
-        if (is_word(text, all[i].text))
+        if (bytes_equal_folded(text, slice_str(all[i].text)))
             return all[i].mode;
     }
-    return is_word(text, "on") || is_word(text, "enabled") || is_word(text, "true") ? on
-                                                                                    : COMPRESSION_INVALID;
+    bool is_on = bytes_equal_folded(text, SLICE_LIT("on")) ||
+                 bytes_equal_folded(text, SLICE_LIT("enabled")) ||
+                 bytes_equal_folded(text, SLICE_LIT("true"));
+    return is_on ? on : COMPRESSION_INVALID;
 }
 
 /* Formats the RTT thresholds for an error message, such as "[10ms 50ms]". */
@@ -107,11 +103,6 @@ static slice format_rtt_thresholds(const struct opt_compression *c, struct arena
     return arena_printf(a, "%.*s]", OPT_S(text));
 }
 
-static const char *text_or_out_of_memory(slice text)
-{
-    return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
-}
-
 static const char *take_thresholds(const struct opt_compression *c, struct compression *out, struct arena *a)
 {
     int64_t most = 0;
@@ -119,20 +110,19 @@ static const char *take_thresholds(const struct opt_compression *c, struct compr
     for (size_t i = 0; i < c->rtt_count; i++) {
         int64_t ns = c->rtt[i] < 0 ? 0 : c->rtt[i];
         if (ns != 0 && ns < most)
-            return text_or_out_of_memory(
-                arena_printf(a, "RTT threshold values %.*s should be in ascending order",
-                             OPT_S(format_rtt_thresholds(c, a))));
+            return opt_message(arena_printf(a, "RTT threshold values %.*s should be in ascending order",
+                                            OPT_S(format_rtt_thresholds(c, a))));
         most = ns > most ? ns : most;
         used = ns != 0 ? i + 1 : used;
         if (i < COMPRESSION_STEPS)
             out->rtt[i] = ns;
     }
     if (used > COMPRESSION_STEPS)
-        return text_or_out_of_memory(
+        return opt_message(
             arena_printf(a, "compression mode \"%.*s\" should have no more than 4 RTT thresholds: %.*s",
                          OPT_S(c->mode), OPT_S(format_rtt_thresholds(c, a))));
     if (used == 0 && c->rtt_count > 0)
-        return text_or_out_of_memory(
+        return opt_message(
             arena_printf(a, "compression mode \"%.*s\" requires at least one RTT threshold", OPT_S(c->mode)));
     out->steps = (unsigned)used;
     return NULL;
@@ -143,7 +133,6 @@ const char *opt_compression_of(const struct opt_compression *c, enum compression
 {
     *out = (struct compression){.mode = c->mode.len == 0 ? unset : mode_of(c->mode, on)};
     if (out->mode == COMPRESSION_INVALID)
-        return text_or_out_of_memory(
-            arena_printf(a, "unsupported compression mode \"%.*s\"", OPT_S(c->mode)));
+        return opt_message(arena_printf(a, "unsupported compression mode \"%.*s\"", OPT_S(c->mode)));
     return out->mode == COMPRESSION_AUTO ? take_thresholds(c, out, a) : NULL;
 }

@@ -44,7 +44,7 @@ __attribute__((format(printf, 3, 4))) static void changed(struct compare *c, enu
 static void fail(struct compare *c, slice text)
 {
     if (c->out->error == NULL)
-        c->out->error = text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
+        c->out->error = opt_message(text);
 }
 
 static void fixed(struct compare *c, const char *name, slice before, slice after)

@@ -22,7 +22,7 @@ static void record_difference(struct fields *f, const char *name, slice before, 
         return;
     slice text =
         arena_printf(f->arena, "field \"%s\": old=%.*s, new=%.*s", name, OPT_S(before), OPT_S(after));
-    f->first = text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
+    f->first = opt_message(text);
 }
 
 static void diff_text(struct fields *f, const char *name, slice a, slice b)
@@ -117,11 +117,6 @@ static void diff_logins(struct fields *f, const struct opt_leafnodes *a, const s
     diff_text(f, "Account", x->account, y->account);
 }
 
-static double tls_timeout(const struct opt_tls *t)
-{
-    return t == NULL || t->timeout_s <= 0 ? 2 : t->timeout_s;
-}
-
 static slice write_timeout_name(enum opt_write_timeout t)
 {
     return t == OPT_WRITE_CLOSE   ? SLICE_LIT("close")
@@ -142,7 +137,7 @@ const char *opt_leafnodes_unreloadable_change(const struct opt_leafnodes *a, con
     diff_logins(&f, a, b);
     diff_text(&f, "Account", a->account, b->account);
     diff_seconds(&f, "AuthTimeout", a->auth_timeout_s, b->auth_timeout_s, 2);
-    diff_seconds(&f, "TLSTimeout", tls_timeout(a->tls), tls_timeout(b->tls), 2);
+    diff_seconds(&f, "TLSTimeout", opt_tls_timeout(a->tls), opt_tls_timeout(b->tls), 2);
     diff_flag(&f, "TLSMap", x->verify_and_map, y->verify_and_map);
     diff_text(&f, "TLSPinnedCerts", list_text(arena, x->pinned.items, x->pinned.count),
               list_text(arena, y->pinned.items, y->pinned.count));
@@ -169,7 +164,7 @@ const char *opt_remote_unreloadable_change(const struct leaf_remote *a, const st
 {
     struct fields f = {.arena = arena};
     diff_flag(&f, "NoRandomize", a->no_randomize, b->no_randomize);
-    diff_seconds(&f, "TLSTimeout", tls_timeout(a->tls_block), tls_timeout(b->tls_block), 2);
+    diff_seconds(&f, "TLSTimeout", opt_tls_timeout(a->tls_block), opt_tls_timeout(b->tls_block), 2);
     diff_flag(&f, "Hub", a->hub, b->hub);
     diff_list(&f, "DenyImports", a->deny_imports, b->deny_imports);
     diff_list(&f, "DenyExports", a->deny_exports, b->deny_exports);

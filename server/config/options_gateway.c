@@ -209,11 +209,6 @@ void opt_end_gateway(struct opt_reader *r)
         r->o->cluster.name = g->name;
 }
 
-static const char *text_or_out_of_memory(slice text)
-{
-    return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
-}
-
 const char *opt_check_gateway_leafs(const struct options *o)
 {
     bool leafs = o->leafnodes.port != 0 || o->leafnodes.remote_count > 0;
@@ -230,13 +225,13 @@ const char *opt_check_gateway(const struct options *o)
     if (g->name.len == 0)
         return "gateway has no name";
     if (g->port == 0)
-        return text_or_out_of_memory(arena_printf(
+        return opt_message(arena_printf(
             o->arena, "gateway \"%.*s\" has no port specified (select -1 for random port)", OPT_S(g->name)));
     for (size_t i = 0; i < g->remote_count; i++) {
         if (g->remotes[i].name.len == 0)
-            return text_or_out_of_memory(arena_printf(o->arena, "gateway in the list %zu has no name", i));
+            return opt_message(arena_printf(o->arena, "gateway in the list %zu has no name", i));
         if (g->remotes[i].url_count == 0)
-            return text_or_out_of_memory(
+            return opt_message(
                 arena_printf(o->arena, "gateway \"%.*s\" has no URL", OPT_S(g->remotes[i].name)));
     }
     if (!slice_eq(o->cluster.name, g->name))
@@ -252,15 +247,10 @@ static bool same_url(const struct fabric_url *a, const struct fabric_url *b)
            slice_eq(a->password, b->password);
 }
 
-static double tls_timeout(const struct opt_tls *t)
-{
-    return t == NULL || t->timeout_s <= 0 ? 2 : t->timeout_s;
-}
-
 /* Returns the authentication timeout in seconds. With TLS its default includes the time for the handshake. */
 static double auth_timeout(const struct opt_gateway *g)
 {
-    return g->auth_timeout_s > 0 ? g->auth_timeout_s : g->tls == NULL ? 2 : tls_timeout(g->tls) + 1;
+    return g->auth_timeout_s > 0 ? g->auth_timeout_s : g->tls == NULL ? 2 : opt_tls_timeout(g->tls) + 1;
 }
 
 static bool same_number(double a, double b)
@@ -271,7 +261,7 @@ static bool same_number(double a, double b)
 static bool same_remote(const struct gateway_remote *a, const struct gateway_remote *b)
 {
     bool same = slice_eq(a->name, b->name) && a->url_count == b->url_count &&
-                same_number(tls_timeout(a->tls_block), tls_timeout(b->tls_block));
+                same_number(opt_tls_timeout(a->tls_block), opt_tls_timeout(b->tls_block));
     for (size_t i = 0; same && i < a->url_count; i++)
         same = same_url(&a->urls[i], &b->urls[i]);
     return same;
@@ -299,7 +289,7 @@ bool opt_same_gateway(const struct opt_gateway *a, const struct opt_gateway *b)
     bool same = slice_eq(a->name, b->name) && slice_eq(a->host, b->host) && a->port == b->port &&
                 slice_eq(a->user, b->user) && slice_eq(a->password, b->password) &&
                 same_number(auth_timeout(a), auth_timeout(b)) &&
-                same_number(tls_timeout(a->tls), tls_timeout(b->tls)) &&
+                same_number(opt_tls_timeout(a->tls), opt_tls_timeout(b->tls)) &&
                 same_certificate_checks(a->tls, b->tls) && slice_eq(a->advertise, b->advertise) &&
                 a->connect_retries == b->connect_retries && a->connect_backoff == b->connect_backoff &&
                 a->reject_unknown == b->reject_unknown && a->write_deadline_ns == b->write_deadline_ns &&

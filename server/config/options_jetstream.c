@@ -1,23 +1,19 @@
 /* Reads the server's jetstream block, and the jetstream block of an account. */
+#include "codec/bytes.h"
 #include "server/config/options_jetstream_private.h"
-
-#include <strings.h>
 
 /* ---- values
  * ------------------------------------------------------------------------------------------------
  */
 
-static bool is_word(slice s, const char *word)
-{
-    return s.len == strlen(word) && strncasecmp((const char *)s.ptr, word, s.len) == 0;
-}
-
 /* Reads enabled, enable, disabled or disable, in any letter case. Returns false after it has reported an
  * error. */
 static bool read_switch(struct opt_reader *r, const struct cfg_value *v, bool *on)
 {
-    *on = is_word(v->string, "enabled") || is_word(v->string, "enable");
-    if (*on || is_word(v->string, "disabled") || is_word(v->string, "disable"))
+    *on = bytes_equal_folded(v->string, SLICE_LIT("enabled")) ||
+          bytes_equal_folded(v->string, SLICE_LIT("enable"));
+    if (*on || bytes_equal_folded(v->string, SLICE_LIT("disabled")) ||
+        bytes_equal_folded(v->string, SLICE_LIT("disable")))
         return true;
     opt_error(r, v, "Expected 'enabled' or 'disabled' for string value, got '%.*s'", OPT_S(v->string));
     return false;
@@ -105,7 +101,7 @@ static bool set_max_storage(struct opt_reader *r, void *into, const struct cfg_e
 
 static bool set_sync(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    if (e->value->type == CFG_STRING && is_word(e->value->string, "always")) {
+    if (e->value->type == CFG_STRING && bytes_equal_folded(e->value->string, SLICE_LIT("always"))) {
         js_of(into)->sync = OPT_SYNC_ALWAYS;
         return true;
     }
@@ -119,9 +115,9 @@ static bool set_cipher(struct opt_reader *r, void *into, const struct cfg_entry 
     slice s;
     if (!opt_string(r, e->value, &s))
         return false;
-    if (is_word(s, "aes"))
+    if (bytes_equal_folded(s, SLICE_LIT("aes")))
         js_of(into)->aes = true;
-    else if (!is_word(s, "chacha") && !is_word(s, "chachapoly"))
+    else if (!bytes_equal_folded(s, SLICE_LIT("chacha")) && !bytes_equal_folded(s, SLICE_LIT("chachapoly")))
         opt_error(r, e->value, "Unknown cipher type: %s", opt_quote(r, s));
     return true;
 }
@@ -137,8 +133,8 @@ static bool set_replica_ack(struct opt_reader *r, void *into, const struct cfg_e
     slice s;
     if (!opt_string(r, e->value, &s))
         return false;
-    js_of(into)->acks_written = is_word(s, "written");
-    if (!is_word(s, "written") && !is_word(s, "synced"))
+    js_of(into)->acks_written = bytes_equal_folded(s, SLICE_LIT("written"));
+    if (!bytes_equal_folded(s, SLICE_LIT("written")) && !bytes_equal_folded(s, SLICE_LIT("synced")))
         opt_error(r, e->value, "replica_ack must be \"synced\" or \"written\", not %s", opt_quote(r, s));
     return true;
 }

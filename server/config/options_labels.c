@@ -27,7 +27,7 @@ static void add_tag(struct opt_reader *r, slice tag)
 bool opt_read_tags(struct opt_reader *r, void *, const struct cfg_entry *e)
 {
     const struct cfg_value *v = e->value;
-    size_t room = v->type == CFG_LIST ? v->list->count : 1;
+    size_t room = opt_value_count(v);
     if (v->type != CFG_LIST && v->type != CFG_STRING) {
         opt_error(r, v, "error parsing tags: unsupported type %s", cfg_type_name(v->type));
         return true;

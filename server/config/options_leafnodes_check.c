@@ -7,11 +7,6 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-static const char *text_or_out_of_memory(slice text)
-{
-    return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
-}
-
 /* ---- names ---- */
 
 static slice url_text(const struct fabric_url *u, struct arena *a)
@@ -64,7 +59,7 @@ static const char *check_subjects(const struct options *o, const struct leaf_rem
         /* An unresolved {{...}} function would be a literal token and deny nothing, so it is an error. */
         if (account_hashes_resolve(&subject, &any, o->arena) != NULL ||
             account_hashes_has_placeholder(subject) || !is_subject(subject))
-            return text_or_out_of_memory(
+            return opt_message(
                 arena_printf(o->arena, "invalid %s for remote %.*s: subject \"%.*s\" is not a valid subject",
                              key, OPT_S(opt_remote_name(r, o->arena)), OPT_S(subjects->items[i])));
     }
@@ -83,7 +78,7 @@ static const char *check_names(const struct options *o)
             return wrong;
         for (size_t k = 0; k < i; k++) {
             if (leaf_remote_same(r, &b->remotes[k]))
-                return text_or_out_of_memory(
+                return opt_message(
                     arena_printf(o->arena, "duplicate remote %.*s", OPT_S(opt_remote_name(r, o->arena))));
         }
     }
@@ -107,10 +102,11 @@ static bool has_account(const struct options *o, slice name)
 
 static const char *check_account(const struct options *o, slice name, const char *where)
 {
-    return has_account(o, name) ? NULL
-                                : text_or_out_of_memory(arena_printf(
-                                      o->arena, "cannot find local account \"%.*s\" specified in leafnode %s",
-                                      OPT_S(name), where));
+    return has_account(o, name)
+               ? NULL
+               : opt_message(arena_printf(o->arena,
+                                          "cannot find local account \"%.*s\" specified in leafnode %s",
+                                          OPT_S(name), where));
 }
 
 static const char *check_accounts(const struct options *o)
@@ -155,7 +151,7 @@ static const char *check_remote(const struct options *o, const struct leaf_remot
     struct compression unused;
     for (size_t i = 1; i < r->url_count; i++) {
         if (is_websocket(&r->urls[i]) != is_websocket(&r->urls[0]))
-            return text_or_out_of_memory(
+            return opt_message(
                 arena_printf(o->arena,
                              "remote leaf node configuration cannot have a mix of websocket and "
                              "non-websocket urls: %.*s",

@@ -69,9 +69,8 @@ const char *opt_check_login(const struct options *o, const struct opt_listener *
     const char *wrong = opt_check_no_auth_user(o, l->no_auth_user);
     if (wrong != NULL || what == NULL || o->user_count == 0)
         return wrong;
-    slice text = arena_printf(o->arena, "%s authentication %s not compatible with presence of users/nkeys",
-                              name, what);
-    return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
+    return opt_message(arena_printf(
+        o->arena, "%s authentication %s not compatible with presence of users/nkeys", name, what));
 }
 
 slice opt_listener_text(const struct opt_listener *l, int port, struct arena *arena)

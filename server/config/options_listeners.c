@@ -25,14 +25,9 @@ struct listener {
     slice host;
 };
 
-static bool verifies(const struct opt_tls *tls)
-{
-    return tls != NULL && tls->verify;
-}
-
 static bool has_own_login(const struct opt_listener *l)
 {
-    return l->user.len > 0 || l->token.len > 0 || verifies(l->tls);
+    return l->user.len > 0 || l->token.len > 0 || opt_tls_verifies(l->tls);
 }
 
 /* If only the system account has users, clients without credentials use the global account. */
@@ -71,13 +66,13 @@ static void list_listeners(const struct options *o, struct listener all[KINDS])
     const struct opt_gateway *gateway = &o->gateway;
     all[MQTT] = (struct listener){mqtt->port != 0, users || has_own_login(mqtt), mqtt->host};
     all[WEBSOCKET] = (struct listener){ws->port != 0, users || has_own_login(ws) || only_mqtt, ws->host};
-    all[NATS] = (struct listener){true, users || verifies(o->tls), o->host};
-    all[LEAF] =
-        (struct listener){leaf->port != 0, users || leaf->login_count > 0 || verifies(leaf->tls), leaf->host};
+    all[NATS] = (struct listener){true, users || opt_tls_verifies(o->tls), o->host};
+    all[LEAF] = (struct listener){leaf->port != 0,
+                                  users || leaf->login_count > 0 || opt_tls_verifies(leaf->tls), leaf->host};
     all[ROUTE] =
-        (struct listener){route->port != 0, route->user.len > 0 || verifies(route->tls), route->host};
-    all[GATEWAY] =
-        (struct listener){gateway->port != 0, gateway->user.len > 0 || verifies(gateway->tls), gateway->host};
+        (struct listener){route->port != 0, route->user.len > 0 || opt_tls_verifies(route->tls), route->host};
+    all[GATEWAY] = (struct listener){gateway->port != 0,
+                                     gateway->user.len > 0 || opt_tls_verifies(gateway->tls), gateway->host};
 }
 
 /* ---- credentials that a template has left empty ---- */
@@ -138,7 +133,7 @@ static slice find_blank_password_user(const struct options *o, enum kind kind)
         return find_top_level_user_without_password(o);
     for (size_t i = 0; name.len == 0 && i < leaf->login_count; i++)
         name = user_if_password_is_empty(leaf->logins[i].user, leaf->logins[i].password);
-    return leaf->tls != NULL && leaf->tls->verify_and_map ? SLICE_EMPTY : name;
+    return opt_tls_maps_users(leaf->tls) ? SLICE_EMPTY : name;
 }
 
 const char *opt_check_empty_credentials(const struct options *o)
@@ -161,7 +156,7 @@ const char *opt_check_empty_credentials(const struct options *o)
                                 options_port_name((enum opt_port_kind)k));
         else
             continue;
-        return text.ptr != NULL ? (const char *)text.ptr : "out of memory";
+        return opt_message(text);
     }
     return NULL;
 }
@@ -262,7 +257,8 @@ void opt_find_ports_refusing_public_ips(struct opt_reader *r)
         open |= 1u << OPT_PORT_MONITORING;
     o->private_ports = open & o->unwritten_hosts;
     /* MQTT and leaf nodes can use the WebSocket port without its password, which guards only NATS clients. */
-    if (all[WEBSOCKET].exists && (o->unwritten_hosts >> WEBSOCKET & 1u) && !verifies(o->websocket.l.tls))
+    if (all[WEBSOCKET].exists && (o->unwritten_hosts >> WEBSOCKET & 1u) &&
+        !opt_tls_verifies(o->websocket.l.tls))
         o->private_over_websocket = open & (1u << MQTT | 1u << LEAF);
     if (o->private_ports != 0)
         opt_notice(

@@ -56,12 +56,11 @@ const char *opt_check_public_oidc_issuers(const struct options *o)
         for (size_t i = 0; is_public_issuer(issuer->name) && i < issuer->rule_count; i++) {
             if (has_restricting_claim_condition(&issuer->rules[i]))
                 continue;
-            slice text = arena_printf(
+            return opt_message(arena_printf(
                 o->arena,
                 "oidc: rule %zu of issuer \"%.*s\" would admit strangers, because anybody can get a token "
                 "there: give it a `match` on a claim that names your organization",
-                i + 1, OPT_S(issuer->name));
-            return text.ptr != NULL ? (const char *)text.ptr : "out of memory";
+                i + 1, OPT_S(issuer->name)));
         }
     }
     return NULL;
@@ -82,11 +81,6 @@ static slice fault_of_rule(const struct options *o, const struct oidc_issuer *is
 
 /* ---- passwords ---- */
 
-static bool maps_certificates(const struct opt_tls *tls)
-{
-    return tls != NULL && tls->verify_and_map;
-}
-
 static bool is_left_to_callout(const struct callout_config *callout, slice user)
 {
     bool is_left = callout != NULL && callout->account_count == 0;
@@ -97,8 +91,8 @@ static bool is_left_to_callout(const struct callout_config *callout, slice user)
 
 bool opt_needs_password(const struct options *o, slice user)
 {
-    return !maps_certificates(o->tls) && !maps_certificates(o->websocket.l.tls) &&
-           !maps_certificates(o->mqtt.l.tls) && !maps_certificates(o->leafnodes.tls) &&
+    return !opt_tls_maps_users(o->tls) && !opt_tls_maps_users(o->websocket.l.tls) &&
+           !opt_tls_maps_users(o->mqtt.l.tls) && !opt_tls_maps_users(o->leafnodes.tls) &&
            !slice_eq(user, o->no_auth_user) && !slice_eq(user, o->websocket.l.no_auth_user) &&
            !slice_eq(user, o->mqtt.l.no_auth_user) && !is_left_to_callout(o->callout, user);
 }
@@ -127,7 +121,7 @@ static slice fault_of_passwords(const struct options *o)
     note_login(&open, o->mqtt.l.user, o->mqtt.l.password);
     note_login(&open, o->cluster.user, o->cluster.password);
     note_login(&open, o->gateway.user, o->gateway.password);
-    for (size_t i = 0; !maps_certificates(o->leafnodes.tls) && i < o->leafnodes.login_count; i++)
+    for (size_t i = 0; !opt_tls_maps_users(o->leafnodes.tls) && i < o->leafnodes.login_count; i++)
         note_login(&open, o->leafnodes.logins[i].user, o->leafnodes.logins[i].password);
     if (open.count == 0)
         return SLICE_EMPTY;

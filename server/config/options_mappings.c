@@ -99,7 +99,7 @@ static struct mapping_destination *read_destinations(struct opt_reader *r, const
     const struct cfg_value *const one = v;
     const struct cfg_value *const *items =
         v->type == CFG_LIST ? (const struct cfg_value *const *)v->list->items : &one;
-    size_t count = v->type == CFG_LIST ? v->list->count : 1;
+    size_t count = opt_value_count(v);
     struct mapping_destination *to = arena_array(r->arena, count + 1, sizeof *to);
     m->destinations = to;
     for (size_t i = 0; to != NULL && i < count; i++)
@@ -163,7 +163,7 @@ bool opt_read_mappings(struct opt_reader *r, const struct cfg_value *v, slice ac
 
 bool opt_read_stamp_subjects(struct opt_reader *r, const struct cfg_value *v, struct stamped_subjects *out)
 {
-    const size_t count = v->type == CFG_LIST ? v->list->count : 1;
+    const size_t count = opt_value_count(v);
     slice *subjects = arena_array(r->arena, count + 1, sizeof *subjects);
     for (size_t i = 0; subjects != NULL && i < count; i++) {
         const struct cfg_value *item = v->type == CFG_LIST ? v->list->items[i] : v;

@@ -10,11 +10,6 @@
 
 enum { SHOWN_MAX = 80 }; /* bytes of a name in a message */
 
-static const char *text_of(slice text)
-{
-    return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
-}
-
 static slice quoted(const struct options *o, slice name)
 {
     size_t room = 4 * SHOWN_MAX + 2;
@@ -36,7 +31,7 @@ static const char *check_directory(const struct options *o, const struct account
 {
     if (!account_dir_is_usable(a->name)) {
         slice name = quoted(o, a->name);
-        return text_of(arena_printf(
+        return opt_message(arena_printf(
             o->arena, "account %.*s cannot use JetStream: the store needs its directory for other files",
             OPT_S(name)));
     }
@@ -46,7 +41,7 @@ static const char *check_directory(const struct options *o, const struct account
         if (b == a || !account_has_store_directory(o, b) || !account_dirs_overlap(a->name, b->name))
             continue;
         slice name = quoted(o, a->name), other = quoted(o, b->name);
-        return text_of(arena_printf(
+        return opt_message(arena_printf(
             o->arena,
             "accounts %.*s and %.*s cannot both use JetStream: they would share a directory of the store",
             OPT_S(name), OPT_S(other)));
@@ -68,7 +63,7 @@ const char *opt_check_names(const struct options *o)
     for (size_t i = 0; o->jetstream.enabled && wrong == NULL && i < o->account_count; i++)
         wrong = account_has_store_directory(o, &o->accounts[i]) ? check_directory(o, &o->accounts[i]) : NULL;
     if (wrong == NULL && o->mqtt.l.port != 0 && has_long_domain(o))
-        wrong = text_of(
+        wrong = opt_message(
             arena_printf(o->arena, "mqtt: a JetStream domain may have at most %d bytes", MQTT_DOMAIN_MAX));
     return wrong;
 }
@@ -111,7 +106,7 @@ const char *opt_name_warning(const struct options *o, size_t *skip)
         if (flaw == NULL || (*skip)-- > 0)
             continue;
         name = quoted(o, name);
-        return text_of(arena_printf(
+        return opt_message(arena_printf(
             o->arena, "the name of the %s %.*s %s, so it does not work across routes and gateways",
             is_account ? "account" : own[i].kind, OPT_S(name), flaw));
     }

@@ -79,7 +79,7 @@ static void add_websocket_notices(struct opt_reader *r)
                 "a certificate: give it the same verify and pinned_certs",
                 i == 0 ? "MQTT clients" : "leaf nodes");
     }
-    if (w->origins.count == 0 && (cookies || anonymous || (w->l.tls != NULL && w->l.tls->verify)))
+    if (w->origins.count == 0 && (cookies || anonymous || opt_tls_verifies(w->l.tls)))
         opt_notice(
             r, NULL,
             "websocket admits no page of another site by a cookie, by a certificate, or without a login "

@@ -1,15 +1,9 @@
 /* ocsp, ocsp_cache, and ocsp_peer of a tls block. */
+#include "codec/bytes.h"
 #include "server/config/options_read_private.h"
-
-#include <strings.h>
 
 #define IN_PEER  "error parsing tls peer config, "
 #define IN_CACHE "error parsing OCSP peer cache config, "
-
-static bool is_word(slice s, const char *word)
-{
-    return s.len == strlen(word) && strncasecmp((const char *)slice_ptr(s), word, s.len) == 0;
-}
 
 /* ---- ocsp ---- */
 
@@ -26,7 +20,7 @@ static bool read_mode(struct opt_reader *r, const struct cfg_value *v, enum opt_
     if (!opt_string(r, v, &name))
         return false;
     for (size_t i = 0; i < countof(modes); i++) {
-        if (is_word(name, modes[i].name)) {
+        if (bytes_equal_folded(name, slice_str(modes[i].name))) {
             *out = modes[i].mode;
             return true;
         }
@@ -214,8 +208,8 @@ bool opt_read_ocsp_peer(struct opt_reader *r, const struct cfg_entry *e, struct 
 
 static bool cache_type(struct opt_reader *r, const struct cfg_value *v, struct opt_ocsp_cache *out)
 {
-    out->none = is_word(v->string, "none");
-    if (out->none || is_word(v->string, "local"))
+    out->none = bytes_equal_folded(v->string, SLICE_LIT("none"));
+    if (out->none || bytes_equal_folded(v->string, SLICE_LIT("local")))
         return true;
     opt_error(r, v, IN_CACHE "unknown type [%.*s]", OPT_S(v->string));
     return false;

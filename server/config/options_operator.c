@@ -33,11 +33,6 @@ void opt_operator_free(struct opt_operator *o)
 
 /* ---- values that are one string or an array of strings ---- */
 
-static size_t count_of(const struct cfg_value *v)
-{
-    return v->type == CFG_LIST ? v->list->count : 1;
-}
-
 static const struct cfg_value *item_of(const struct cfg_value *v, size_t i)
 {
     return v->type == CFG_LIST ? v->list->items[i] : v;
@@ -46,13 +41,13 @@ static const struct cfg_value *item_of(const struct cfg_value *v, size_t i)
 /* Reads a string or an array of strings. Any other type is reported as an error of the key `what`. */
 static slice *read_texts(struct opt_reader *r, const struct cfg_value *v, const char *what, size_t *count)
 {
-    slice *texts = arena_array(r->arena, count_of(v), sizeof *texts);
+    slice *texts = arena_array(r->arena, opt_value_count(v), sizeof *texts);
     *count = 0;
     if (v->type != CFG_LIST && v->type != CFG_STRING) {
         opt_error(r, v, "error parsing %s: unsupported type %s", what, cfg_type_name(v->type));
         return texts;
     }
-    for (size_t i = 0; texts != NULL && i < count_of(v); i++) {
+    for (size_t i = 0; texts != NULL && i < opt_value_count(v); i++) {
         const struct cfg_value *item = item_of(v, i);
         if (item->type == CFG_STRING)
             texts[(*count)++] = arena_copy(r->arena, item->string);
@@ -122,7 +117,7 @@ bool opt_read_trusted(struct opt_reader *r, void *into, const struct cfg_entry *
     struct opt_operator *o = &((struct options *)into)->operator;
     o->trusted = read_texts(r, e->value, "trusted", &o->trusted_count);
     const struct cfg_value *last =
-        count_of(e->value) == 0 ? e->value : item_of(e->value, count_of(e->value) - 1);
+        opt_value_count(e->value) == 0 ? e->value : item_of(e->value, opt_value_count(e->value) - 1);
     for (size_t i = 0; i < o->trusted_count; i++) {
         if (!nkey_is_public_key(o->trusted[i], CODEC_NKEY_OPERATOR))
             opt_error(r, last, "trust key %s required to be a valid public operator nkey",
@@ -135,7 +130,7 @@ bool opt_read_pinned(struct opt_reader *r, void *into, const struct cfg_entry *e
 {
     struct opt_operator *o = &((struct options *)into)->operator;
     o->pinned = read_texts(r, e->value, "resolver_pinned_accounts", &o->pinned_count);
-    if (count_of(e->value) == 0)
+    if (opt_value_count(e->value) == 0)
         opt_notice(
             r, e->value,
             "an empty resolver_pinned_accounts admits only the system account: remove it to admit all");
@@ -227,7 +222,7 @@ __attribute__((format(printf, 2, 3))) static const char *text(const struct optio
     va_start(args, fmt);
     slice s = arena_vprintf(o->arena, fmt, args);
     va_end(args);
-    return s.ptr == NULL ? "out of memory" : (const char *)s.ptr;
+    return opt_message(s);
 }
 
 /* Validates default_sentinel. A client without a JWT logs in with the sentinel, so it must be a bearer JWT,

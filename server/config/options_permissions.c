@@ -43,8 +43,8 @@ static const char *parse_subject(struct opt_reader *r, slice text, bool queues, 
     if (what == NULL)
         return NULL;
     slice bad = what[0] == 's' ? text : queue;
-    slice error = arena_printf(r->report->arena, "%s %s is not a valid %s", what, opt_quote(r, bad), what);
-    return error.ptr == NULL ? "out of memory" : (const char *)error.ptr;
+    return opt_message(
+        arena_printf(r->report->arena, "%s %s is not a valid %s", what, opt_quote(r, bad), what));
 }
 
 /* What may be wrong with a subject or a list of them: an element that is no string has a place of its own. */
@@ -63,10 +63,9 @@ static struct subjects_error read_subjects(struct opt_reader *r, const struct cf
         items = v->list->items;
         count = v->list->count;
     } else if (v->type != CFG_STRING) {
-        slice text = arena_printf(
+        error.text = opt_message(arena_printf(
             r->report->arena, "Expected subject permissions to be a subject, or array of subjects, got %s",
-            cfg_type_name(v->type));
-        error.text = text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
+            cfg_type_name(v->type)));
         return error;
     }
     for (size_t i = 0; i < count; i++)
@@ -205,11 +204,6 @@ static bool skip_grant(struct opt_reader *, void *, const struct cfg_entry *)
     return true;
 }
 
-static size_t count_names(const struct cfg_value *v)
-{
-    return v->type == CFG_LIST ? v->list->count : 1;
-}
-
 /* Returns the kind of grant that the entry sets, or GRANT_KINDS. The block's first rows are the grants. */
 static enum grant_kind kind_of(const struct cfg_entry *e)
 {
@@ -223,9 +217,9 @@ static size_t read_grant(struct opt_reader *r, const struct cfg_entry *e, struct
     size_t n = 0;
     if (e->is_repeated)
         opt_error(r, e->value, "%.*s is given twice in one block: write one list", OPT_S(e->key));
-    if (count_names(e->value) == 0)
+    if (opt_value_count(e->value) == 0)
         opt_error(r, e->value, "the list %.*s is empty", OPT_S(e->key));
-    for (size_t i = 0; i < count_names(e->value); i++) {
+    for (size_t i = 0; i < opt_value_count(e->value); i++) {
         const struct cfg_value *v = e->value->type == CFG_LIST ? e->value->list->items[i] : e->value;
         out[n] = (struct grant){kind_of(e), v->type == CFG_STRING ? v->string : SLICE_EMPTY};
         const char *fault = v->type == CFG_STRING ? grant_fault(&out[n]) : "a name is a string, so quote it";
@@ -241,7 +235,7 @@ static bool read_grants(struct opt_reader *r, const struct cfg_map *map, struct 
 {
     size_t room = 0, count = 0;
     for (const struct cfg_entry *e = map->first; e != NULL; e = e->next)
-        room += kind_of(e) < GRANT_KINDS ? count_names(e->value) + 1 : 0;
+        room += kind_of(e) < GRANT_KINDS ? opt_value_count(e->value) + 1 : 0;
     struct grant *grants = room == 0 ? NULL : arena_array(r->arena, room, sizeof *grants);
     for (const struct cfg_entry *e = map->first; grants != NULL && e != NULL; e = e->next)
         count += kind_of(e) < GRANT_KINDS ? read_grant(r, e, grants + count) : 0;

@@ -119,7 +119,7 @@ static const char *advice(struct opt_reader *r, const struct cfg_value *v, enum 
                : want == CFG_MAP  ? "expected a block { ... }"
                                   : "expected a list [ ... ]";
     shown = arena_printf(r->report->arena, "%.*s%s", OPT_S(shown), way);
-    return shown.ptr == NULL ? "out of memory" : (const char *)shown.ptr;
+    return opt_message(shown);
 }
 
 static bool is_type(struct opt_reader *r, const struct cfg_value *v, enum cfg_type want)
@@ -210,7 +210,7 @@ const char *opt_duration_error(struct opt_reader *r, slice text, int64_t *ns)
         whole = arena_printf(r->report->arena, "time: unknown unit %.*s in duration %.*s", OPT_S(name),
                              OPT_S(quoted));
     }
-    return whole.ptr == NULL ? "out of memory" : (const char *)whole.ptr;
+    return opt_message(whole);
 }
 
 bool opt_duration(struct opt_reader *r, const struct cfg_value *v, const char *field, int64_t *ns)

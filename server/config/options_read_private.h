@@ -28,6 +28,34 @@ struct opt_reader {
 /* For "%.*s". */
 #define OPT_S(s) (int)(s).len, (const char *)(s).ptr
 
+/* Returns the result of arena_printf as a string, or "out of memory" if it has failed. */
+static inline const char *opt_message(slice text)
+{
+    return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
+}
+
+/* Returns the text without the spaces and tabs at both ends. */
+static inline slice opt_trim(slice s)
+{
+    while (s.len > 0 && (s.ptr[0] == ' ' || s.ptr[0] == '\t'))
+        s = slice_from(s, 1);
+    while (s.len > 0 && (s.ptr[s.len - 1] == ' ' || s.ptr[s.len - 1] == '\t'))
+        s.len--;
+    return s;
+}
+
+/* Counts the items of a value that may be a list or a single item. */
+static inline size_t opt_value_count(const struct cfg_value *v)
+{
+    return v->type == CFG_LIST ? v->list->count : 1;
+}
+
+/* Returns the handshake timeout of a link in seconds. `t` may be NULL. */
+static inline double opt_tls_timeout(const struct opt_tls *t)
+{
+    return t == NULL || t->timeout_s <= 0 ? 2 : t->timeout_s;
+}
+
 /* ---- messages: `at` is the value that they are about, NULL for none ---- */
 
 __attribute__((format(printf, 3, 4))) void opt_error(struct opt_reader *r, const struct cfg_value *at,

@@ -15,8 +15,7 @@ enum { FILE_MAX = 1 << 20, NAMES_MAX = 256 };
 
 static const char *text(struct opt_reader *r, const char *fmt, const char *a, const char *b)
 {
-    slice s = arena_printf(r->report->arena, fmt, a, b);
-    return s.ptr == NULL ? "out of memory" : (const char *)s.ptr;
+    return opt_message(arena_printf(r->report->arena, fmt, a, b));
 }
 
 /* NULL, or "open F: no such file or directory". */
@@ -27,9 +26,8 @@ static const char *load(struct opt_reader *r, slice path, slice *out)
     int rc = r->src->read(r->src->ctx, (const char *)path.ptr, FILE_MAX, r->report->arena, out, &opened);
     if (rc == 0)
         return NULL;
-    slice s = arena_printf(r->report->arena, "%s %.*s: %s", opened ? "read" : "open", OPT_S(path),
-                           errtext(rc, why));
-    return s.ptr == NULL ? "out of memory" : (const char *)s.ptr;
+    return opt_message(arena_printf(r->report->arena, "%s %.*s: %s", opened ? "read" : "open", OPT_S(path),
+                                    errtext(rc, why)));
 }
 
 /* Its length first, so that bytes cannot wander from one file to the next. */

@@ -2,9 +2,9 @@
 #include "server/config/options_listener_private.h"
 
 #include "base/duration.h"
+#include "codec/bytes.h"
 #include "http/headers.h"
 #include "websocket/handshake.h"
-#include <strings.h>
 
 static struct opt_websocket *of(void *into)
 {
@@ -17,7 +17,7 @@ static bool set_origins(struct opt_reader *r, void *into, const struct cfg_entry
     static const char wrong[] = "error parsing allowed origins: unsupported type";
     struct opt_list *to = &of(into)->origins;
     const struct cfg_value *v = e->value;
-    size_t count = v->type == CFG_LIST ? v->list->count : 1;
+    size_t count = opt_value_count(v);
     *to = (struct opt_list){.items = arena_array(r->arena, count, sizeof *to->items)};
     if (v->type != CFG_LIST && v->type != CFG_STRING)
         opt_error(r, v, "%s %s", wrong, cfg_type_name(v->type));
@@ -174,33 +174,23 @@ bool opt_read_websocket(struct opt_reader *r, void *into, const struct cfg_entry
 
 /* ---- checks ---- */
 
-static const char *text_or_oom_error(slice text)
-{
-    return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
-}
-
 static const char *check_origin(const struct options *o, slice text)
 {
     struct websocket_origin origin;
     const char *wrong = websocket_origin_read(text, &origin);
     if (wrong != NULL)
-        return text_or_oom_error(
+        return opt_message(
             arena_printf(o->arena, "unable to parse allowed origin: parse \"%.*s\": %s", OPT_S(text), wrong));
     if (!slice_eq_str(origin.scheme, "http") && !slice_eq_str(origin.scheme, "https"))
-        return text_or_oom_error(
+        return opt_message(
             arena_printf(o->arena,
                          "unable to parse allowed origin \"%.*s\": allowed origins must be absolute "
                          "URLs with http or https scheme",
                          OPT_S(text)));
     if (origin.host.len == 0)
-        return text_or_oom_error(
+        return opt_message(
             arena_printf(o->arena, "unable to parse allowed origin \"%.*s\": host is required", OPT_S(text)));
     return NULL;
-}
-
-static bool is(slice s, const char *word)
-{
-    return s.len == strlen(word) && strncasecmp((const char *)s.ptr, word, s.len) == 0;
 }
 
 static bool breaks_line(slice s)
@@ -217,12 +207,12 @@ static const char *check_header(const struct options *o, const struct opt_pair *
     static const char *const taken[] = {"host", "content-length", "connection", "upgrade", "nats-no-masking"};
     static const char prefix[] = "sec-websocket-";
     for (size_t i = 0; i < countof(taken); i++) {
-        if (is(h->key, taken[i]))
-            return text_or_oom_error(
+        if (bytes_equal_folded(h->key, slice_str(taken[i])))
+            return opt_message(
                 arena_printf(o->arena, "websocket: invalid header \"%.*s\" not allowed", OPT_S(h->key)));
     }
-    if (h->key.len >= sizeof prefix - 1 && is(slice_first(h->key, sizeof prefix - 1), prefix))
-        return text_or_oom_error(arena_printf(
+    if (bytes_equal_folded(slice_first(h->key, sizeof prefix - 1), slice_str(prefix)))
+        return opt_message(arena_printf(
             o->arena, "websocket: invalid header \"%.*s\", \"Sec-WebSocket-\" prefix not allowed",
             OPT_S(h->key)));
     if (breaks_line(h->key) || breaks_line(h->value))
@@ -237,15 +227,15 @@ static const char *check_console_and_publish_flags(const struct options *o)
     if (w->flags_differ)
         return "--console and --http_publish share one listener: give both the same port";
     if (w->l.port < -1 || w->l.port > UINT16_MAX)
-        return text_or_oom_error(
+        return opt_message(
             arena_printf(o->arena, "--%s: a port is at most 65535, or -1 for any free one", key));
     if (w->flag_conflict)
-        return text_or_oom_error(arena_printf(
+        return opt_message(arena_printf(
             o->arena,
             "--%s cannot be used beside a WebSocket listener: set `%s: true` in the websocket block", key,
             key));
     if (o->tls != NULL && (o->tls->verify || o->tls->pinned.count > 0))
-        return text_or_oom_error(arena_printf(
+        return opt_message(arena_printf(
             o->arena,
             "--%s would admit clients without a certificate: use a websocket block with tls and `%s: true`",
             key, key));
@@ -286,11 +276,11 @@ const char *opt_check_websocket(const struct options *o)
     if (wrong == NULL)
         wrong = opt_check_login(o, &w->l, "websocket");
     if (wrong == NULL && w->jwt_cookie.len > 0 && !opt_operator_mode(&o->operator))
-        wrong = text_or_oom_error(
-            arena_printf(o->arena,
-                         "trusted operators or trusted keys configuration is required for JWT "
-                         "authentication via cookie \"%.*s\"",
-                         OPT_S(w->jwt_cookie)));
+        wrong =
+            opt_message(arena_printf(o->arena,
+                                     "trusted operators or trusted keys configuration is required for JWT "
+                                     "authentication via cookie \"%.*s\"",
+                                     OPT_S(w->jwt_cookie)));
     for (size_t i = 0; i < w->headers.count && wrong == NULL; i++)
         wrong = check_header(o, &w->headers.items[i]);
     return wrong;

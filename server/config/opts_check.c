@@ -11,11 +11,6 @@
 #include <midge/nkeys.h>
 #include <midge/subject.h>
 
-static const char *keep(slice text)
-{
-    return text.ptr == NULL ? "out of memory" : (const char *)text.ptr;
-}
-
 static const char *check_lame_duck(const struct options *o)
 {
     char grace[CODEC_DURATION_TEXT], duration[CODEC_DURATION_TEXT];
@@ -23,7 +18,7 @@ static const char *check_lame_duck(const struct options *o)
         return NULL;
     codec_duration_text(o->lame_duck_grace_ns, grace);
     codec_duration_text(o->lame_duck_duration_ns, duration);
-    return keep(arena_printf(
+    return opt_message(arena_printf(
         o->arena, "lame duck grace period (%s) should be strictly lower than lame duck duration (%s)", grace,
         duration));
 }
@@ -32,8 +27,8 @@ static const char *check_payload(const struct options *o)
 {
     if (o->max_payload <= o->max_pending)
         return NULL;
-    return keep(arena_printf(o->arena, "max_payload (%d) cannot be higher than max_pending (%lld)",
-                             o->max_payload, (long long)o->max_pending));
+    return opt_message(arena_printf(o->arena, "max_payload (%d) cannot be higher than max_pending (%lld)",
+                                    o->max_payload, (long long)o->max_pending));
 }
 
 static const char *check_server_name(const struct options *o)
@@ -53,12 +48,13 @@ const char *opt_check_no_auth_user(const struct options *o, slice name)
     if (name.len == 0)
         return NULL;
     if (o->user_count == 0)
-        return keep(arena_printf(o->arena, "no_auth_user: \"%.*s\" present, but users/nkeys are not defined",
-                                 (int)name.len, (const char *)name.ptr));
+        return opt_message(arena_printf(o->arena,
+                                        "no_auth_user: \"%.*s\" present, but users/nkeys are not defined",
+                                        (int)name.len, (const char *)name.ptr));
     for (size_t i = 0; i < o->user_count; i++)
         if (slice_eq(o->users[i].user, name) || slice_eq(o->users[i].nkey, name))
             return NULL;
-    return keep(
+    return opt_message(
         arena_printf(o->arena,
                      "no_auth_user: \"%.*s\" not present as user or nkey in authorization block or account "
                      "configuration",
@@ -84,14 +80,15 @@ static const char *check_domain(const struct options *o)
     slice domain = o->jetstream.domain;
     for (size_t i = 0; i < domain.len; i++)
         if (strchr(" \t\r\n\f", domain.ptr[i]) != NULL)
-            return keep(arena_printf(o->arena,
-                                     "invalid domain name: derived \"$JS.%.*s.API.>\" is not a valid subject",
-                                     (int)domain.len, (const char *)domain.ptr));
+            return opt_message(arena_printf(
+                o->arena, "invalid domain name: derived \"$JS.%.*s.API.>\" is not a valid subject",
+                (int)domain.len, (const char *)domain.ptr));
     for (size_t i = 0; i < domain.len; i++)
         if (strchr(".*>", domain.ptr[i]) != NULL)
             return "invalid domain name: may not contain ., * or >";
     if (js_token_is_reserved(domain))
-        return keep(arena_printf(o->arena, "invalid domain name: \"%.*s\" is reserved", LOG_SLICE(domain)));
+        return opt_message(
+            arena_printf(o->arena, "invalid domain name: \"%.*s\" is reserved", LOG_SLICE(domain)));
     return NULL;
 }
 
@@ -115,10 +112,10 @@ static const char *check_cluster(const struct options *o)
         for (size_t k = 0; k < i; k++) {
             slice all = slice_eq(names->items[i], names->items[k]) ? joined(o->arena, names) : SLICE_EMPTY;
             if (all.len > 0)
-                return keep(arena_printf(o->arena,
-                                         "found duplicate account name \"%.*s\" in pinned accounts list %.*s",
-                                         (int)names->items[i].len, (const char *)names->items[i].ptr,
-                                         (int)all.len, (const char *)all.ptr));
+                return opt_message(arena_printf(
+                    o->arena, "found duplicate account name \"%.*s\" in pinned accounts list %.*s",
+                    (int)names->items[i].len, (const char *)names->items[i].ptr, (int)all.len,
+                    (const char *)all.ptr));
         }
     }
     return opt_route_compression(&o->cluster.compression, &unused, o->arena);
@@ -162,7 +159,7 @@ static const char *check_domain_account(const struct options *o, const struct op
     if (opt_operator_mode(&o->operator))
         return codec_nkey_is(p->key, CODEC_NKEY_ACCOUNT)
                    ? NULL
-                   : keep(arena_printf(
+                   : opt_message(arena_printf(
                          o->arena,
                          "default_js_domain contains account name \"%.*s\", which is not a valid "
                          "public account nkey",
@@ -173,12 +170,12 @@ static const char *check_domain_account(const struct options *o, const struct op
             continue;
         known = true;
         if (o->accounts[i].jetstream.enabled && p->value.len > 0)
-            return keep(arena_printf(
+            return opt_message(arena_printf(
                 o->arena, "default_js_domain contains account name \"%.*s\" with enabled JetStream",
                 LOG_SLICE(p->key)));
     }
     return known ? NULL
-                 : keep(arena_printf(
+                 : opt_message(arena_printf(
                        o->arena,
                        "in non operator mode, `default_js_domain` references non existing account "
                        "\"%.*s\"",
@@ -196,11 +193,11 @@ static const char *check_default_domains(const struct options *o)
         const struct opt_pair *p = &d->items[i];
         slice api = arena_printf(o->arena, "$JS.%.*s.API.>", LOG_SLICE(p->value));
         if (slice_eq(p->key, system))
-            wrong = keep(arena_printf(o->arena, "system account \"%.*s\" can not be in default_js_domain",
-                                      LOG_SLICE(p->key)));
+            wrong = opt_message(arena_printf(
+                o->arena, "system account \"%.*s\" can not be in default_js_domain", LOG_SLICE(p->key)));
         else if (p->value.len > 0 && (!codec_subject_is_subscription(api) || js_token_is_reserved(p->value) ||
                                       memchr(p->value.ptr, ' ', p->value.len) != NULL))
-            wrong = keep(arena_printf(
+            wrong = opt_message(arena_printf(
                 o->arena, "default_js_domain contains account \"%.*s\" with invalid domain name \"%.*s\"",
                 LOG_SLICE(p->key), LOG_SLICE(p->value)));
     }

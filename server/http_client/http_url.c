@@ -1,6 +1,7 @@
 #include "server/http_client/http_url.h"
 #include "base/address.h"
 #include "base/url.h"
+#include "codec/bytes.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>
@@ -14,11 +15,6 @@ static size_t last_offset(slice s, char c)
 {
     const uint8_t *at = s.ptr == NULL ? NULL : memrchr(s.ptr, c, s.len);
     return at == NULL ? s.len : (size_t)(at - s.ptr);
-}
-
-static bool equal_ignoring_case(slice a, const char *b)
-{
-    return a.len == strlen(b) && (a.len == 0 || strncasecmp((const char *)a.ptr, b, a.len) == 0);
 }
 
 /* ---- parsing ---- */
@@ -104,8 +100,8 @@ const char *http_url_parse(slice text, struct http_url *out)
     if (error != NULL)
         return error;
     const struct url u = url_read(text, URL_REFERENCE);
-    out->tls = equal_ignoring_case(u.scheme, "https");
-    if ((!out->tls && !equal_ignoring_case(u.scheme, "http")) || !u.has_authority)
+    out->tls = bytes_equal_folded(u.scheme, SLICE_LIT("https"));
+    if ((!out->tls && !bytes_equal_folded(u.scheme, SLICE_LIT("http"))) || !u.has_authority)
         return "unsupported protocol scheme";
     return set_authority_and_target(&u, out);
 }
@@ -210,7 +206,8 @@ static bool in_domain(slice domain, const char *host)
 {
     size_t len = strlen(host);
     domain = slice_from(domain, slice_starts(domain, SLICE_LIT("*.")));
-    if (domain.len == 0 || domain.len > len || !equal_ignoring_case(domain, host + len - domain.len))
+    if (domain.len == 0 || domain.len > len ||
+        !bytes_equal_folded(domain, slice_str(host + len - domain.len)))
         return false;
     return domain.ptr[0] == '.' || domain.len == len || host[len - domain.len - 1] == '.';
 }

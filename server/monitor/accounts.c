@@ -52,16 +52,6 @@ static void put_configured_mappings(struct view_request *a, slice name)
     }
 }
 
-static void put_tags(struct codec_json_writer *w, const struct codec_json_strings *tags)
-{
-    if (tags->count == 0)
-        return;
-    put_array(w, "tags");
-    for (size_t i = 0; i < tags->count; i++)
-        codec_json_string(w, tags->items[i]);
-    codec_json_array_end(w);
-}
-
 static void put_revoked(struct codec_json_writer *w, const struct claim_revocations *r)
 {
     if (r->count == 0)
@@ -108,11 +98,9 @@ static void put_account_detail(struct view_request *a, const struct account *acc
     put_string_if(w, "issuer_key", claims == NULL ? SLICE_EMPTY : claims->issuer);
     codec_json_put_string(w, "name_tag", accounts_tag(accounts_of(a), acc));
     if (claims != NULL) {
-        put_tags(w, &claims->tags);
-        if (claims->json.len > 0) {
-            codec_json_key(w, SLICE_LIT("decoded_jwt"));
-            codec_json_raw(w, claims->json);
-        }
+        put_strings_if(w, "tags", claims->tags.items, claims->tags.count);
+        if (claims->json.len > 0)
+            put_raw(w, "decoded_jwt", claims->json);
         put_revoked(w, &claims->account.revocations);
     }
     put_object(w, "sublist_stats");
@@ -200,10 +188,8 @@ static void put_traffic(struct codec_json_writer *w, const struct account_traffi
     codec_json_put_uint(w, "bytes", sent ? t->out_bytes : t->in_bytes);
     for (size_t i = 0; i < ACCOUNT_PEERS; i++) {
         const struct account_peer_traffic *p = &t->peers[parts[i].kind];
-        put_object(w, parts[i].key);
-        codec_json_put_uint(w, "msgs", sent ? p->out_msgs : p->in_msgs);
-        codec_json_put_uint(w, "bytes", sent ? p->out_bytes : p->in_bytes);
-        codec_json_object_end(w);
+        put_msgs_and_bytes(w, parts[i].key, sent ? p->out_msgs : p->in_msgs,
+                           sent ? p->out_bytes : p->in_bytes);
     }
     codec_json_object_end(w);
 }

@@ -199,10 +199,8 @@ static void put_page(struct codec_json_writer *w, const struct clusterz *z)
     for (uint64_t i = z->offset; i < count && i - z->offset < z->limit; i++) {
         codec_json_object(w);
         put_item(w, found[i].item);
-        if (names_one_item(z) && found[i].item->config.len > 0) {
-            codec_json_key(w, SLICE_LIT("config"));
-            codec_json_raw(w, found[i].item->config);
-        }
+        if (names_one_item(z) && found[i].item->config.len > 0)
+            put_raw(w, "config", found[i].item->config);
         codec_json_object_end(w);
     }
     codec_json_array_end(w);

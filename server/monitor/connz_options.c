@@ -1,7 +1,7 @@
 #include "server/monitor/connz_private.h"
 
+#include "codec/bytes.h"
 #include <stdio.h>
-#include <strings.h>
 
 #define ROW(member, key, type) CODEC_JSON_FIELD(struct connz_options, member, key, type, 0)
 
@@ -22,19 +22,14 @@ static const struct codec_json_field rows[] = {
 static const struct codec_json_table table =
     CODEC_JSON_TABLE("server.ConnzEventOptions", struct connz_options, rows);
 
-static bool is_word(slice s, const char *word)
-{
-    return s.len == strlen(word) && strncasecmp((const char *)s.ptr, word, s.len) == 0;
-}
-
 static int64_t read_state(struct query *q)
 {
     slice s = query_string(q, "state");
-    if (s.len == 0 || is_word(s, "open"))
+    if (s.len == 0 || bytes_equal_folded(s, SLICE_LIT("open")))
         return CONNZ_OPEN;
-    if (is_word(s, "closed"))
+    if (bytes_equal_folded(s, SLICE_LIT("closed")))
         return CONNZ_CLOSED;
-    if (!is_word(s, "any") && !is_word(s, "all"))
+    if (!bytes_equal_folded(s, SLICE_LIT("any")) && !bytes_equal_folded(s, SLICE_LIT("all")))
         query_fail(q, "Error decoding state for ", s);
     return CONNZ_ALL;
 }

@@ -179,10 +179,8 @@ static void put_connection(struct codec_json_writer *w, const struct client_view
     }
     if ((o->auth || (shows_jwt && v->issuer_key.len > 0)) && !(global && v->stop != 0))
         put_string_if(w, "name_tag", v->account_tag);
-    if (shows_jwt && v->tags.len > 0) {
-        codec_json_key(w, SLICE_LIT("tags"));
-        codec_json_raw(w, v->tags);
-    }
+    if (shows_jwt && v->tags.len > 0)
+        put_raw(w, "tags", v->tags);
     if (o->auth && v->oidc_issuer.len > 0) {
         const int64_t second = NS_PER_SECOND, last = INT64_MAX / second;
         put_object(w, "midge_oidc");

@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "base/must.h"
 #include "jetstream/consumer/dead_copy.h"
+#include "server/monitor/put.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -144,8 +145,7 @@ void dead_letter_write_consumer_counts(const struct dead_letter_subjects *d, con
     store_state(store, &st);
     const bool is_exact = st.msgs <= READ_MESSAGES_MAX && st.bytes <= READ_BYTES_MAX &&
                           count_dead_letters_per_consumer(&own, store, js_view_options(node)->domain, counts);
-    codec_json_key(w, SLICE_LIT("midge_dead_letters"));
-    codec_json_array(w);
+    put_array(w, "midge_dead_letters");
     for (size_t i = 0; i < own.count; i++) {
         if (!is_exact)
             counts[i] = own.count > COUNTS_MAX

@@ -6,6 +6,7 @@
 #include "base/must.h"
 #include "base/time_text.h"
 #include "base/url.h"
+#include "codec/bytes.h"
 #include "net/addr.h"
 #include "net/listener.h"
 #include "websocket/handshake.h"
@@ -17,7 +18,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 /* The timeout for a request to arrive, and for the TLS handshake. */
 #define REQUEST_NS (5 * NS_PER_SECOND)
@@ -340,26 +340,24 @@ static bool accepts_openmetrics(slice value)
     return false;
 }
 
-static bool is_named(slice name, const char *wanted)
-{
-    return name.len == strlen(wanted) && strncasecmp((const char *)name.ptr, wanted, name.len) == 0;
-}
-
 static void on_header(struct http_conn *c, slice name, slice value)
 {
     struct http_request *r = &c->request;
-    if (is_named(name, "authorization"))
+    if (bytes_equal_folded(name, SLICE_LIT("authorization")))
         copy_first_header_value(value, &c->authorization, &r->authorization);
-    else if (is_named(name, "origin"))
+    else if (bytes_equal_folded(name, SLICE_LIT("origin")))
         copy_first_header_value(value, &c->origin, &r->origin);
-    else if (is_named(name, "host"))
+    else if (bytes_equal_folded(name, SLICE_LIT("host")))
         copy_first_header_value(value, &c->host, &r->host);
-    else if (is_named(name, "accept") && value.len > 0)
+    else if (bytes_equal_folded(name, SLICE_LIT("accept")) && value.len > 0)
         r->openmetrics = accepts_openmetrics(value);
-    r->by_browser |= is_named(name, "accept-language") || is_named(name, "sec-fetch-site") ||
-                     (is_named(name, "user-agent") && slice_starts(value, SLICE_LIT("Mozilla/")));
-    r->forwarded |=
-        is_named(name, "x-forwarded-for") || is_named(name, "forwarded") || is_named(name, "x-real-ip");
+    r->by_browser |=
+        bytes_equal_folded(name, SLICE_LIT("accept-language")) ||
+        bytes_equal_folded(name, SLICE_LIT("sec-fetch-site")) ||
+        (bytes_equal_folded(name, SLICE_LIT("user-agent")) && slice_starts(value, SLICE_LIT("Mozilla/")));
+    r->forwarded |= bytes_equal_folded(name, SLICE_LIT("x-forwarded-for")) ||
+                    bytes_equal_folded(name, SLICE_LIT("forwarded")) ||
+                    bytes_equal_folded(name, SLICE_LIT("x-real-ip"));
 }
 
 static void on_event(struct http_conn *c, const struct codec_http_event *e)

@@ -42,28 +42,21 @@ void jsz_put_meta(struct codec_json_writer *w, const char *key, const struct jsz
 {
     if (s->meta == NULL || s->meta->out.len == 0 || !codec_out_ok(&s->meta->out))
         return;
-    codec_json_key(w, slice_str(key));
-    codec_json_raw(w, codec_out_slice(&s->meta->out));
-}
-
-static void put_limit(struct codec_json_writer *w, const char *key, int64_t value)
-{
-    if (value != 0)
-        codec_json_put_int(w, key, value);
+    put_raw(w, key, codec_out_slice(&s->meta->out));
 }
 
 void jsz_put_limits(struct codec_json_writer *w, const struct options *o)
 {
     const struct opt_jetstream_limits *l = &o->jetstream.limits;
     put_object(w, "limits");
-    put_limit(w, "max_request_batch", l->max_request_batch);
-    put_limit(w, "max_ack_pending", l->max_ack_pending);
-    put_limit(w, "max_ha_assets", l->max_ha_assets);
-    put_limit(w, "max_duplicate_window", l->duplicate_window_ns);
-    put_limit(w, "max_batch_inflight_per_stream", l->batch_per_stream);
-    put_limit(w, "max_batch_inflight_total", l->batch_total);
-    put_limit(w, "max_batch_size", l->batch_msgs);
-    put_limit(w, "max_batch_timeout", l->batch_timeout_ns);
+    put_int_if(w, "max_request_batch", l->max_request_batch);
+    put_int_if(w, "max_ack_pending", l->max_ack_pending);
+    put_int_if(w, "max_ha_assets", l->max_ha_assets);
+    put_int_if(w, "max_duplicate_window", l->duplicate_window_ns);
+    put_int_if(w, "max_batch_inflight_per_stream", l->batch_per_stream);
+    put_int_if(w, "max_batch_inflight_total", l->batch_total);
+    put_int_if(w, "max_batch_size", l->batch_msgs);
+    put_int_if(w, "max_batch_timeout", l->batch_timeout_ns);
     codec_json_put_int(w, "default_max_consumers",
                        l->default_max_consumers != 0 ? l->default_max_consumers : 1000);
     codec_json_object_end(w);
@@ -176,8 +169,7 @@ void jsz_write(struct jsz *z)
         if (z->shown > 0)
             put_accounts(z, list, count);
         codec_json_put_uint(w, "total", z->stats.accounts);
-        if (z->unserved > 0)
-            codec_json_put_uint(w, "midge_unserved_streams", z->unserved);
+        put_uint_if(w, "midge_unserved_streams", z->unserved);
     }
     codec_json_object_end(w);
     free(list);

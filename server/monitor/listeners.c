@@ -6,22 +6,6 @@
 #include "websocket/upgrade.h"
 #include <stdio.h>
 
-static void put_list(struct codec_json_writer *w, const char *key, const struct opt_list *list)
-{
-    if (list->count == 0)
-        return;
-    put_array(w, key);
-    for (size_t i = 0; i < list->count; i++)
-        codec_json_string(w, list->items[i]);
-    codec_json_array_end(w);
-}
-
-static void put_int_if(struct codec_json_writer *w, const char *key, int64_t n)
-{
-    if (n != 0)
-        codec_json_put_int(w, key, n);
-}
-
 static void put_ocsp(struct codec_json_writer *w, const struct opt_tls *tls)
 {
     put_true(w, "tls_ocsp_peer_verify", tls != NULL && tls->ocsp_peer.verify);
@@ -67,9 +51,9 @@ void put_websocket(struct codec_json_writer *w, const struct options *o, const s
     put_true(w, "no_tls", b->no_tls);
     put_true(w, "tls_map", s->websocket.tls_map);
     if (b->l.tls != NULL)
-        put_list(w, "tls_pinned_certs", &b->l.tls->pinned);
+        put_strings_if(w, "tls_pinned_certs", b->l.tls->pinned.items, b->l.tls->pinned.count);
     put_true(w, "same_origin", b->same_origin);
-    put_list(w, "allowed_origins", &b->origins);
+    put_strings_if(w, "allowed_origins", b->origins.items, b->origins.count);
     put_true(w, "compression", b->compress);
     put_true(w, "midge_console", b->console);
     put_string_if(w, "midge_console_url", b->console_url);
@@ -91,22 +75,12 @@ void put_mqtt(struct codec_json_writer *w, const struct options *o, const struct
     if (b->l.port != 0)
         codec_json_put_float(w, "tls_timeout", b->l.tls != NULL ? b->l.tls->timeout_s : 2);
     if (b->l.tls != NULL)
-        put_list(w, "tls_pinned_certs", &b->l.tls->pinned);
+        put_strings_if(w, "tls_pinned_certs", b->l.tls->pinned.items, b->l.tls->pinned.count);
     put_int_if(w, "ack_wait", b->ack_wait_ns);
     put_int_if(w, "max_ack_pending", b->max_ack_pending);
     put_ocsp(w, b->l.tls);
     put_expiry(w, s->mqtt.tls_context);
     codec_json_object_end(w);
-}
-
-static void put_strings(struct codec_json_writer *w, const char *key, const struct codec_json_strings *list)
-{
-    if (list->count == 0)
-        return;
-    put_array(w, key);
-    for (size_t i = 0; i < list->count; i++)
-        codec_json_string(w, list->items[i]);
-    codec_json_array_end(w);
 }
 
 static void put_remote(struct codec_json_writer *w, const struct leaf_remote *r)
@@ -124,8 +98,8 @@ static void put_remote(struct codec_json_writer *w, const struct leaf_remote *r)
     codec_json_array_end(w);
     if (r->deny_exports.count + r->deny_imports.count > 0) {
         put_object(w, "deny");
-        put_strings(w, "exports", &r->deny_exports);
-        put_strings(w, "imports", &r->deny_imports);
+        put_strings_if(w, "exports", r->deny_exports.items, r->deny_exports.count);
+        put_strings_if(w, "imports", r->deny_imports.items, r->deny_imports.count);
         codec_json_object_end(w);
     }
     put_ocsp(w, r->tls_block);
@@ -146,7 +120,7 @@ void put_leafnodes(struct codec_json_writer *w, const struct options *o, int por
                                                    : 2);
         codec_json_put_float(w, "tls_timeout", tls_timeout);
         put_true(w, "tls_required", b->tls != NULL);
-        put_true(w, "tls_verify", b->tls != NULL && b->tls->verify);
+        put_true(w, "tls_verify", opt_tls_verifies(b->tls));
     }
     if (b->remote_count > 0) {
         put_array(w, "remotes");

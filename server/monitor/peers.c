@@ -27,14 +27,6 @@ static void read_routez(struct query *q, void *into)
 
 static const struct view_option_parser routez = OPTIONS("server.RoutezEventOptions", route_rows, read_routez);
 
-static void put_raw(struct codec_json_writer *w, const char *key, slice json)
-{
-    if (json.len == 0)
-        return;
-    codec_json_key(w, slice_str(key));
-    codec_json_raw(w, json);
-}
-
 static void put_subjects_of(struct codec_json_writer *w, const char *key, const struct permission_list *list)
 {
     if (list->count == 0)
@@ -81,8 +73,10 @@ static void put_route(void *ctx, const struct route_view *v)
         put_rtt(w, "rtt", v->rtt);
     put_uptime(w, "uptime", now - v->started);
     put_uptime(w, "idle", now - v->last_activity);
-    put_raw(w, "import", v->may_import);
-    put_raw(w, "export", v->may_export);
+    if (v->may_import.len > 0)
+        put_raw(w, "import", v->may_import);
+    if (v->may_export.len > 0)
+        put_raw(w, "export", v->may_export);
     codec_json_put_uint(w, "pending_size", v->pending);
     codec_json_put_uint(w, "in_msgs", v->in_msgs);
     codec_json_put_uint(w, "out_msgs", v->out_msgs);

@@ -45,10 +45,40 @@ void put_rtt(struct codec_json_writer *w, const char *key, int64_t ns)
     codec_json_put_string(w, key, slice_make(text, codec_duration_text(ns, text)));
 }
 
+void put_raw(struct codec_json_writer *w, const char *key, slice json)
+{
+    codec_json_key(w, slice_str(key));
+    codec_json_raw(w, json);
+}
+
+void put_msgs_and_bytes(struct codec_json_writer *w, const char *key, uint64_t msgs, uint64_t bytes)
+{
+    put_object(w, key);
+    codec_json_put_uint(w, "msgs", msgs);
+    codec_json_put_uint(w, "bytes", bytes);
+    codec_json_object_end(w);
+}
+
 void put_string_if(struct codec_json_writer *w, const char *key, slice value)
 {
     if (value.len > 0)
         codec_json_put_string(w, key, value);
+}
+
+void put_strings_if(struct codec_json_writer *w, const char *key, const slice *items, size_t count)
+{
+    if (count == 0)
+        return;
+    put_array(w, key);
+    for (size_t i = 0; i < count; i++)
+        codec_json_string(w, items[i]);
+    codec_json_array_end(w);
+}
+
+void put_int_if(struct codec_json_writer *w, const char *key, int64_t value)
+{
+    if (value != 0)
+        codec_json_put_int(w, key, value);
 }
 
 void put_uint_if(struct codec_json_writer *w, const char *key, uint64_t value)

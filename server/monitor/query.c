@@ -1,9 +1,9 @@
 #include "server/monitor/query.h"
 #include "base/url.h"
 
+#include "codec/bytes.h"
 #include <midge/quote.h>
 #include <stdio.h>
-#include <strings.h>
 
 #define QUOTED_VALUE_MAX 128 /* The most bytes of an invalid value that an error message quotes. */
 
@@ -142,7 +142,6 @@ uint64_t query_uint(struct query *q, const char *name)
 
 bool query_subs(struct query *q, bool *detail)
 {
-    slice s = query_string(q, "subs");
-    *detail = s.len == 6 && strncasecmp((const char *)s.ptr, "detail", 6) == 0;
+    *detail = bytes_equal_folded(query_string(q, "subs"), SLICE_LIT("detail"));
     return !*detail && query_bool(q, "subs");
 }

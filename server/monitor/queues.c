@@ -34,8 +34,7 @@ static void put_queue(struct queues *q, const char *name, size_t pending, unsign
     if ((!q->options.all && pending == 0 && in_progress == 0) ||
         (wanted.len > 0 && memmem(name, strlen(name), wanted.ptr, wanted.len) == NULL))
         return;
-    codec_json_key(w, slice_str(name));
-    codec_json_object(w);
+    put_object(w, name);
     codec_json_put_uint(w, "pending", pending);
     put_uint_if(w, "in_progress", in_progress);
     codec_json_object_end(w);

@@ -33,12 +33,7 @@ static void put_export(struct codec_json_writer *w, const struct share_export *e
         codec_json_put_string(w, "response_type", slice_str(responses[e->response]));
         put_latency(w, "service_latency", e);
     }
-    if (e->approved_count > 0) {
-        put_array(w, "approved_accounts");
-        for (size_t i = 0; i < e->approved_count; i++)
-            codec_json_string(w, e->approved[i]);
-        codec_json_array_end(w);
-    }
+    put_strings_if(w, "approved_accounts", e->approved, e->approved_count);
     codec_json_object_end(w);
 }
 

@@ -128,8 +128,7 @@ static void write_answer(struct subsz *s)
     codec_json_put_int(w, "limit", s->options.limit);
     if (s->json.comma && codec_out_ok(&s->list.out)) { /* The list has at least one element. */
         codec_json_array_end(&s->json);
-        codec_json_key(w, SLICE_LIT("subscriptions_list"));
-        codec_json_raw(w, codec_out_slice(&s->list.out));
+        put_raw(w, "subscriptions_list", codec_out_slice(&s->list.out));
     }
     codec_json_object_end(w);
 }

@@ -672,7 +672,7 @@ static bool merge(struct merger *m, const struct survey_replies *replies)
 bool survey_merge(struct survey *s, const struct survey_replies *replies)
 {
     struct merger m = {.survey = s, .scratch = arena_new(0)};
-    bool ok = m.scratch != NULL && merge(&m, replies);
+    bool ok = merge(&m, replies);
     arena_free(m.scratch);
     return ok;
 }

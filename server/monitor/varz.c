@@ -92,18 +92,6 @@ void varz_gather(struct monitor *m, struct varz *v)
 
 /* ---- writing ---- */
 
-/* Writes a list of URLs for clients, unless it is empty. */
-static void put_connect_urls(struct codec_json_writer *w, const char *name,
-                             const struct codec_json_strings *urls)
-{
-    if (urls->count == 0)
-        return;
-    put_array(w, name);
-    for (size_t i = 0; i < urls->count; i++)
-        codec_json_string(w, urls->items[i]);
-    codec_json_array_end(w);
-}
-
 static void put_identity(struct view_request *a, const struct options *o)
 {
     struct codec_info cluster = {0};
@@ -137,8 +125,8 @@ static void put_identity(struct view_request *a, const struct options *o)
     put_true(w, "tls_verify", s->tls_mode != CLIENT_TLS_OFF && s->tls_verify);
     put_true(w, "tls_ocsp_peer_verify", o->tls != NULL && o->tls->ocsp_peer.verify);
     client_urls_fill(a->monitor->config.host, false, &cluster);
-    put_connect_urls(w, "connect_urls", &cluster.connect_urls);
-    put_connect_urls(w, "ws_connect_urls", &cluster.ws_connect_urls);
+    put_strings_if(w, "connect_urls", cluster.connect_urls.items, cluster.connect_urls.count);
+    put_strings_if(w, "ws_connect_urls", cluster.ws_connect_urls.items, cluster.ws_connect_urls.count);
 }
 
 static void put_urls(struct codec_json_writer *w, const struct opt_cluster *c)
@@ -327,8 +315,7 @@ static void put_config(struct view_request *a, const struct options *o)
     const struct account *system = accounts_system(accounts_now(&a->monitor->config.host->accounts));
     put_string_if(w, "system_account", system != NULL ? system->name : SLICE_EMPTY);
     uint64_t refusals = trust_refusals(accounts_trust(accounts_now(&a->monitor->config.host->accounts)));
-    if (refusals > 0)
-        codec_json_put_uint(w, "pinned_account_fails", refusals);
+    put_uint_if(w, "pinned_account_fails", refusals);
 }
 
 static void put_proxies(struct codec_json_writer *w, const struct opt_list *trusted)
@@ -346,12 +333,6 @@ static void put_proxies(struct codec_json_writer *w, const struct opt_list *trus
     codec_json_object_end(w);
 }
 
-static void put_count(struct codec_json_writer *w, const char *key, int64_t n)
-{
-    if (n != 0)
-        codec_json_put_int(w, key, n);
-}
-
 static void put_ocsp(struct codec_json_writer *w, struct ocsp *ocsp)
 {
     struct ocsp_cache_counts c;
@@ -359,12 +340,12 @@ static void put_ocsp(struct codec_json_writer *w, struct ocsp *ocsp)
         return;
     put_object(w, "ocsp_peer_cache");
     codec_json_put_string(w, "cache_type", SLICE_LIT("local"));
-    put_count(w, "cache_hits", c.hits);
-    put_count(w, "cache_misses", c.misses);
-    put_count(w, "cached_responses", c.size);
-    put_count(w, "cached_revoked_responses", c.revoked);
-    put_count(w, "cached_good_responses", c.good);
-    put_count(w, "cached_unknown_responses", c.unknown);
+    put_int_if(w, "cache_hits", c.hits);
+    put_int_if(w, "cache_misses", c.misses);
+    put_int_if(w, "cached_responses", c.size);
+    put_int_if(w, "cached_revoked_responses", c.revoked);
+    put_int_if(w, "cached_good_responses", c.good);
+    put_int_if(w, "cached_unknown_responses", c.unknown);
     codec_json_object_end(w);
 }
 

@@ -134,9 +134,8 @@ void ocsp_cache_put(struct ocsp_cache *c, const char *key, const char *subject, 
     if (a->until != 0)
         time_text(a->until * NS_PER_SECOND, e.expires);
     e.der = malloc(der.len + 1);
-    if (e.subject == NULL || e.der == NULL) {
+    if (e.der == NULL) {
         free(e.subject);
-        free(e.der);
         return;
     }
     memcpy(e.der, slice_ptr(der), der.len);

@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/must.h"
+#include "codec/bytes.h"
 #include "delivery/event.h"
 #include "net/await.h"
 #include <stdio.h>
@@ -124,15 +125,6 @@ static void done(struct jwt_account_task *task)
 
 /* ---- requests ---- */
 
-static slice keep(uint8_t **at, slice s)
-{
-    uint8_t *to = *at;
-    if (s.len > 0)
-        memcpy(to, s.ptr, s.len);
-    *at += s.len;
-    return slice_make(to, s.len);
-}
-
 struct claims_call *claims_call_new(struct claims *c, enum claims_tag tag, slice account, slice data,
                                     slice reply)
 {
@@ -146,9 +138,9 @@ struct claims_call *claims_call_new(struct claims *c, enum claims_tag tag, slice
     call->tag = tag;
     call->resolver = c->resolver.kind;
     call->texts.grow = array_grow_out;
-    call->account = keep(&at, account);
-    call->data = keep(&at, data);
-    call->reply = keep(&at, reply);
+    call->account = bytes_keep(&at, account);
+    call->data = bytes_keep(&at, data);
+    call->reply = bytes_keep(&at, reply);
     return call;
 }
 

@@ -2,6 +2,7 @@
 
 #include "delivery/client_info.h"
 #include "delivery/event.h"
+#include "server/monitor/put.h"
 #include "server/wiring/settings.h"
 #include "server/system/system.h"
 #include <stdio.h>
@@ -9,15 +10,6 @@
 
 #define CONNECT_EVENT_TYPE    "io.nats.server.advisory.v1.client_connect"
 #define DISCONNECT_EVENT_TYPE "io.nats.server.advisory.v1.client_disconnect"
-
-static void put_traffic(struct codec_json_writer *w, const char *key, uint64_t msgs, uint64_t bytes)
-{
-    codec_json_key(w, slice_str(key));
-    codec_json_object(w);
-    codec_json_put_uint(w, "msgs", msgs);
-    codec_json_put_uint(w, "bytes", bytes);
-    codec_json_object_end(w);
-}
 
 static bool is_connect_event(const struct client_report *r)
 {
@@ -46,8 +38,8 @@ static void put_event(struct server_info *s, struct delivery *d, const struct cl
     codec_json_key(&w, SLICE_LIT("client"));
     codec_json_write(&w, &client_info_table, info);
     if (!is_connect_event(r)) { /* "sent" and "received" are from the client's point of view. */
-        put_traffic(&w, "sent", r->in_msgs, r->in_bytes);
-        put_traffic(&w, "received", r->out_msgs, r->out_bytes);
+        put_msgs_and_bytes(&w, "sent", r->in_msgs, r->in_bytes);
+        put_msgs_and_bytes(&w, "received", r->out_msgs, r->out_bytes);
         codec_json_put_string(&w, "reason", slice_str(r->reason));
     }
     codec_json_object_end(&w);

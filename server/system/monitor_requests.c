@@ -1,4 +1,5 @@
 /* The system requests that are served by monitoring views. */
+#include "server/monitor/put.h"
 #include "server/system/system_private.h"
 #include <stdlib.h>
 
@@ -115,10 +116,8 @@ static void answer_id(struct system *s, const struct internal_msg *l)
     for (enum nkey_alg alg = 0; alg < NKEY_ALGS; alg++) {
         if (s->other_ids[alg].sub == NULL)
             continue;
-        if (others++ == 0) {
-            codec_json_key(&w, SLICE_LIT("alt_ids"));
-            codec_json_array(&w);
-        }
+        if (others++ == 0)
+            put_array(&w, "alt_ids");
         codec_json_string(&w, server_key(s->config.host, alg)->id);
     }
     if (others > 0)

@@ -1,6 +1,7 @@
 /* STATSZ: the server's statistics, sent on request and as a periodic event (docs/spec/monitoring-events.md
  * 19.3 and 19.4). */
 #include "fabric/gateway/gateway_view.h"
+#include "server/monitor/put.h"
 #include "server/system/system_private.h"
 
 #include "base/duration.h"
@@ -89,23 +90,14 @@ static const struct codec_json_table shared_table = CODEC_JSON_TABLE("varz", str
 
 /* ---- the document ---- */
 
-static void put_traffic(struct codec_json_writer *w, const char *key, uint64_t msgs, uint64_t bytes)
-{
-    codec_json_key(w, slice_str(key));
-    codec_json_object(w);
-    codec_json_put_uint(w, "msgs", msgs);
-    codec_json_put_uint(w, "bytes", bytes);
-    codec_json_object_end(w);
-}
-
 static void put_route(void *ctx, const struct route_view *v)
 {
     struct codec_json_writer *w = ctx;
     codec_json_object(w);
     codec_json_put_uint(w, "rid", v->rid);
     codec_json_put_string(w, "name", v->remote_name);
-    put_traffic(w, "sent", v->out_msgs, v->out_bytes);
-    put_traffic(w, "received", v->in_msgs, v->in_bytes);
+    put_msgs_and_bytes(w, "sent", v->out_msgs, v->out_bytes);
+    put_msgs_and_bytes(w, "received", v->in_msgs, v->in_bytes);
     codec_json_put_uint(w, "pending", v->pending);
     codec_json_object_end(w);
 }
@@ -135,8 +127,8 @@ static void put_gateway(void *ctx, const struct gateway_view *v)
     codec_json_object(w);
     codec_json_put_uint(w, "gwid", v->gid);
     codec_json_put_string(w, "name", v->cluster);
-    put_traffic(w, "sent", v->out_msgs, v->out_bytes);
-    put_traffic(w, "received", v->in_msgs, v->in_bytes);
+    put_msgs_and_bytes(w, "sent", v->out_msgs, v->out_bytes);
+    put_msgs_and_bytes(w, "received", v->in_msgs, v->in_bytes);
     codec_json_put_uint(w, "inbound_connections", s->inbound);
     codec_json_object_end(w);
 }
@@ -146,8 +138,7 @@ static void put_gateways(const struct fabric *f, struct codec_json_writer *w)
     struct gateways_shown s = {.fabric = f, .json = w};
     if (fabric_gateways(f) == 0)
         return;
-    codec_json_key(w, SLICE_LIT("gateways"));
-    codec_json_array(w);
+    put_array(w, "gateways");
     fabric_each_gateway(f, put_gateway, &s);
     codec_json_array_end(w);
 }
@@ -165,12 +156,6 @@ static int64_t active_accounts(const struct system *s)
     return n;
 }
 
-static void put_raw(struct codec_json_writer *w, const char *key, slice value)
-{
-    codec_json_key(w, slice_str(key));
-    codec_json_raw(w, value);
-}
-
 /* Only the meta leader knows whether its peers are current, so the others list none. */
 static void put_jetstream(struct codec_json_writer *w, struct jetstream js, slice server)
 {
@@ -186,8 +171,7 @@ static void put_statsz(struct system *s, const struct shared *shared, struct cod
     char start[TIME_TEXT_MAX];
     struct varz v;
     varz_gather(s->config.monitor, &v);
-    codec_json_key(w, SLICE_LIT("statsz"));
-    codec_json_object(w);
+    put_object(w, "statsz");
     codec_json_put_string(w, "start", time_text(v.now - v.uptime, start));
     codec_json_put_uint(w, "mem", v.mem);
     codec_json_put_uint(w, "cores", v.cores);
@@ -196,10 +180,10 @@ static void put_statsz(struct system *s, const struct shared *shared, struct cod
     codec_json_put_uint(w, "total_connections", v.total_connections);
     codec_json_put_int(w, "active_accounts", active_accounts(s));
     codec_json_put_uint(w, "subscriptions", v.subscriptions);
-    put_traffic(w, "sent", v.out_msgs, v.out_bytes);
-    put_traffic(w, "sent_to_clients", v.out_client_msgs, v.out_client_bytes);
-    put_traffic(w, "received", v.in_msgs, v.in_bytes);
-    put_traffic(w, "received_from_clients", v.in_client_msgs, v.in_client_bytes);
+    put_msgs_and_bytes(w, "sent", v.out_msgs, v.out_bytes);
+    put_msgs_and_bytes(w, "sent_to_clients", v.out_client_msgs, v.out_client_bytes);
+    put_msgs_and_bytes(w, "received", v.in_msgs, v.in_bytes);
+    put_msgs_and_bytes(w, "received_from_clients", v.in_client_msgs, v.in_client_bytes);
     codec_json_put_uint(w, "slow_consumers", v.slow_consumers);
     if (v.slow_consumers > 0 && shared->slow.len > 0)
         put_raw(w, "slow_consumer_stats", shared->slow);
@@ -208,11 +192,9 @@ static void put_statsz(struct system *s, const struct shared *shared, struct cod
         if (shared->stale.len > 0)
             put_raw(w, "stale_connection_stats", shared->stale);
     }
-    if (v.stalled > 0)
-        codec_json_put_uint(w, "stalled_clients", v.stalled);
+    put_uint_if(w, "stalled_clients", v.stalled);
     if (v.routes > 0) {
-        codec_json_key(w, SLICE_LIT("routes"));
-        codec_json_array(w);
+        put_array(w, "routes");
         fabric_each_route(monitor_peers(s->config.monitor), put_route, w);
         codec_json_array_end(w);
     }

@@ -7,6 +7,7 @@
 #include "delivery/latency_remote.h"
 #include "jetstream/raft_groups/peers.h"
 #include "server/config/options.h"
+#include "server/monitor/put.h"
 
 #include <midge/headers.h>
 #include <stdio.h>
@@ -210,8 +211,7 @@ static void send_enveloped(struct pending_response *p,
 
 static void write_data(struct codec_json_writer *w, const void *data)
 {
-    codec_json_key(w, SLICE_LIT("data"));
-    codec_json_raw(w, *(const slice *)data);
+    put_raw(w, "data", *(const slice *)data);
 }
 
 struct fault {
@@ -223,15 +223,11 @@ struct fault {
 static void write_error(struct codec_json_writer *w, const void *what)
 {
     const struct fault *f = what;
-    if (f->null) {
-        codec_json_key(w, SLICE_LIT("data"));
-        codec_json_raw(w, SLICE_LIT("null"));
-    }
-    codec_json_key(w, SLICE_LIT("error"));
-    codec_json_object(w);
+    if (f->null)
+        put_raw(w, "data", SLICE_LIT("null"));
+    put_object(w, "error");
     codec_json_put_int(w, "code", f->code);
-    if (f->text.len > 0)
-        codec_json_put_string(w, "description", f->text);
+    put_string_if(w, "description", f->text);
     codec_json_object_end(w);
 }
 

@@ -6,32 +6,24 @@
 #include "delivery/event.h"
 #include "server/monitor/monitor.h"
 #include "server/monitor/problem_scan.h"
+#include "server/monitor/put.h"
 #include <midge/subject.h>
 #include <stdatomic.h>
 #include <stdlib.h>
-
-static void put_if(struct codec_json_writer *w, const char *key, slice value)
-{
-    if (value.len > 0)
-        codec_json_put_string(w, key, value);
-}
 
 /* Writes the member `data`. `asks` is the user that the request's header names, and `publisher` is the client
  * that sent the request. They differ only in the system account, whose clients can name any user. */
 static void put_user(struct codec_json_writer *w, const struct accounts *t, const struct client_info *asks,
                      const struct client_info *publisher)
 {
-    codec_json_key(w, SLICE_LIT("data"));
-    codec_json_object(w);
+    put_object(w, "data");
     codec_json_put_string(w, "user", asks->user);
     codec_json_put_string(w, "account", asks->account);
     const struct account *account = accounts_find(t, asks->account);
-    put_if(w, "account_name", account == NULL ? asks->account : accounts_tag(t, account));
-    put_if(w, "user_name", asks->name_tag);
-    if (publisher->permissions.len > 0) {
-        codec_json_key(w, SLICE_LIT("permissions"));
-        codec_json_raw(w, publisher->permissions);
-    }
+    put_string_if(w, "account_name", account == NULL ? asks->account : accounts_tag(t, account));
+    put_string_if(w, "user_name", asks->name_tag);
+    if (publisher->permissions.len > 0)
+        put_raw(w, "permissions", publisher->permissions);
     if (publisher->stays > 0)
         codec_json_put_int(w, "expires", publisher->stays);
     codec_json_object_end(w);

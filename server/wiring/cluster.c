@@ -162,7 +162,7 @@ static struct peer_login login_of(const struct options *o, struct arena *a)
     struct peer_login login = {.user = c->user,
                                .password = c->password,
                                .check_hosts = c->tls != NULL && c->tls->known_urls,
-                               .map_user = c->tls != NULL && c->tls->verify_and_map};
+                               .map_user = opt_tls_maps_users(c->tls)};
     slice *hosts = a == NULL ? NULL : arena_array(a, c->route_count + 1, sizeof *hosts);
     for (; hosts != NULL && login.host_count < c->route_count; login.host_count++)
         hosts[login.host_count] = c->routes[login.host_count].host;

@@ -99,7 +99,7 @@ bool server_leafnodes_prepare(const struct options *o, struct ocsp *ocsp, struct
         return false;
     inbound->tls_first = b->tls != NULL && b->tls->first != OPT_TLS_FIRST_OFF;
     inbound->tls_timeout = timeout_of(b->tls);
-    inbound->tls_map = b->tls != NULL && b->tls->verify_and_map;
+    inbound->tls_map = opt_tls_maps_users(b->tls);
     inbound->tls_wait =
         inbound->tls_first && b->tls->first == OPT_TLS_FIRST_AUTO ? b->tls->first_delay_ns : 0;
     if (prepare_remotes(b, ocsp, o->arena, err))

@@ -126,8 +126,8 @@ static void take_listener(struct client_listener *to, const struct opt_listener 
         .host = l->host,
         .port = port,
         .tls = l->tls != NULL,
-        .tls_verify = l->tls != NULL && l->tls->verify,
-        .tls_map = l->tls != NULL && l->tls->verify_and_map,
+        .tls_verify = opt_tls_verifies(l->tls),
+        .tls_map = opt_tls_maps_users(l->tls),
         .tls_pins = pinned_certificates_of(l->tls),
         .auth_timeout = duration_of_seconds(l->auth_timeout_s),
         .auth = {.on = l->user.len > 0 || l->token.len > 0 || l->no_auth_user.len > 0,
@@ -284,27 +284,18 @@ static void random_bytes(void *ctx, void *buf, size_t len)
     env_random(ctx, buf, len);
 }
 
-static bool asks_for_certificate(const struct opt_tls *tls)
-{
-    return tls != NULL && tls->verify;
-}
-
-static bool maps(const struct opt_tls *tls)
-{
-    return tls != NULL && tls->verify_and_map;
-}
-
 /* The kinds of connections whose certificate names one of the users. Over WebSocket one is shown only to a
  * listener that asks for it. */
 static unsigned mapped_types(const struct options *o)
 {
     const struct opt_leafnodes *leafs = &o->leafnodes;
-    bool shown = asks_for_certificate(o->websocket.l.tls);
-    unsigned types = (maps(o->tls) ? ACCOUNT_CONN_STANDARD : 0u) |
-                     (maps(o->websocket.l.tls) && o->websocket.l.port != 0 ? ACCOUNT_CONN_WEBSOCKET : 0u);
-    if (maps(o->mqtt.l.tls) && o->mqtt.l.port != 0)
+    bool shown = opt_tls_verifies(o->websocket.l.tls);
+    unsigned types =
+        (opt_tls_maps_users(o->tls) ? ACCOUNT_CONN_STANDARD : 0u) |
+        (opt_tls_maps_users(o->websocket.l.tls) && o->websocket.l.port != 0 ? ACCOUNT_CONN_WEBSOCKET : 0u);
+    if (opt_tls_maps_users(o->mqtt.l.tls) && o->mqtt.l.port != 0)
         types |= ACCOUNT_CONN_MQTT | (shown ? ACCOUNT_CONN_MQTT_WS : 0u);
-    if (maps(leafs->tls) && leafs->port != 0 &&
+    if (opt_tls_maps_users(leafs->tls) && leafs->port != 0 &&
         leafs->login_count == 0) /* else they have users of their own */
         types |= ACCOUNT_CONN_LEAFNODE | (shown ? ACCOUNT_CONN_LEAFNODE_WS : 0u);
     return types;

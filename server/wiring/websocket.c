@@ -76,7 +76,7 @@ struct websocket_upgrade_config *websocket_config_new(const struct options *o, s
         .passed_header_count = w->http_publish_headers.count,
         .id_headers = w->http_publish_id_headers.items,
         .id_header_count = w->http_publish_id_headers.count,
-        .verifies = w->l.tls != NULL && w->l.tls->verify,
+        .verifies = opt_tls_verifies(w->l.tls),
         .on_loopback = websocket_is_loopback(w->l.host),
     };
     return c;

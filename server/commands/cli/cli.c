@@ -71,7 +71,7 @@ static void *or_fail(void *memory)
 static struct arena *current_arena(void)
 {
     if (scopes[depth] == NULL)
-        scopes[depth] = or_fail(arena_new(0));
+        scopes[depth] = arena_new(0);
     return scopes[depth];
 }
 

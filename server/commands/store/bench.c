@@ -154,7 +154,7 @@ int tool_bench(struct tool *t)
                                      .port = storage_port_new(storage, NULL, NULL),
                                      .cache = store_cache_new(64u << 20),
                                      .random = fill};
-        rc = r.host.port != NULL && r.host.cache != NULL ? all_of_it(&r) : STORE_NO_MEMORY;
+        rc = all_of_it(&r);
         storage_port_free(r.host.port);
         storage_close(storage);
         store_cache_free(r.host.cache);

@@ -33,7 +33,7 @@ static struct finding in_file(enum finding_kind kind, const char *name)
 static bool block_key(struct check *c, uint32_t index, struct crypt_key *key, bool *plain)
 {
     char name[32], path[DISK_PATH_MAX], context[600];
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     bool foreign;
     *plain = true;
     snprintf(name, sizeof name, "%u.key", index);
@@ -48,7 +48,6 @@ static bool block_key(struct check *c, uint32_t index, struct crypt_key *key, bo
     *plain = false;
     if (rc == STORE_OK)
         rc = keyring_open(&c->opened.keys, slice_make(context, (size_t)n), buf_view(&file), key, &foreign);
-    buf_free(&file);
     if (rc != STORE_OK)
         check_add(c, in_file(FINDING_DAMAGE, name), "no key given opens it");
     return rc == STORE_OK;
@@ -72,10 +71,9 @@ static bool block_plain(struct check *c, uint32_t index, const char *name, struc
     c->bytes += out->len;
     if (!envelope_is(buf_view(out)))
         return true;
-    struct byte_buf packed = *out;
+    SCOPED_BUF packed = *out;
     *out = (struct byte_buf){0};
     rc = envelope_open(buf_view(&packed), FILE_MAX_BYTES, out);
-    buf_free(&packed);
     if (rc != STORE_OK)
         check_add(c, in_file(FINDING_DAMAGE, name), "its compressed form is damaged");
     return rc == STORE_OK;

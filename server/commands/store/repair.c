@@ -485,7 +485,7 @@ static bool start_target(struct salvage_state *r, const char *out_dir)
                                   .port = storage_port_new(r->storage, NULL, NULL),
                                   .cache = store_cache_new(TREE_CACHE),
                                   .random = r->tree->host.random};
-    return r->host.port != NULL && r->host.cache != NULL;
+    return true;
 }
 
 /* Gives the complete copy its final name. Each of its files has been synced by its writer. */

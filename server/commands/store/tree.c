@@ -79,7 +79,7 @@ int tree_open_storage(struct store_run *run, struct storage **out)
 bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
 {
     char root[DISK_PATH_MAX];
-    struct byte_buf accounts = {0};
+    SCOPED_BUF accounts = {0};
     *t = (struct tree){.opt = opt, .disk = overlay_new(disk_posix(), TREE_CHANGE)};
     if (t->disk == NULL || !files_path(root, opt->dir, "jetstream")) {
         snprintf(why, 256, "out of memory, or the name is too long");
@@ -104,7 +104,6 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
         t->has_raft_logs |= root_path(&store, groups, "%s/_js_/_meta_", name) && root_has(&store, groups);
     }
     if (rc != STORE_OK && (accounts.len == 0 || accounts.failed)) {
-        buf_free(&accounts);
         snprintf(why, 256,
                  rc == STORE_NOT_FOUND ? "not a store directory: it has no subdirectory `jetstream`"
                                        : "the directory `jetstream` cannot be read");
@@ -115,7 +114,6 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
         if (wanted(opt->account, name))
             ok = add_account(t, root, name);
     }
-    buf_free(&accounts);
     if (!ok || opened < 0) {
         snprintf(why, 256, "%s",
                  ok ? "midge's journal cannot be read" : "a directory of streams cannot be read");
@@ -127,8 +125,7 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
                                   .random = tree_random};
     if (t->count > 0)
         qsort(t->streams, t->count, sizeof t->streams[0], by_place);
-    snprintf(why, 256, "out of memory");
-    return t->host.port != NULL && t->host.cache != NULL;
+    return true;
 }
 
 void tree_free_contents(struct tree *t)
