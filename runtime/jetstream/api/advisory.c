@@ -166,7 +166,7 @@ void advise_restore_create(const struct js_call *call)
     end(&a);
 }
 
-void advise_snapshot_complete(struct js_api *api, const struct js_transfer *t, const char *error, int64_t now)
+void js_api_snapshot_ended(struct js_api *api, const struct js_transfer *t, const char *error, int64_t now)
 {
     struct advisory a;
     if (!begin_stream_advisory(&a, api, t->account, "STREAM.SNAPSHOT_COMPLETE", t->stream,

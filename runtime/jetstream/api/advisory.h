@@ -19,8 +19,6 @@ void advise_stream(const struct js_call *, const char *event, const char *action
 /* Publish the start of a backup, with the stream's `state` as JSON, or of a restore. */
 void advise_snapshot_create(const struct js_call *, slice state);
 void advise_restore_create(const struct js_call *);
-/* Publishes the end of a backup. `error` is NULL on success. */
-void advise_snapshot_complete(struct js_api *, const struct js_transfer *, const char *error, int64_t now);
 /* Publishes STREAM.CREATED for a stream that a restore has created. */
 void advise_stream_restored(struct js_api *, const struct js_transfer *, int64_t now);
 void advise_restore_complete(struct js_api *, const struct js_transfer *, int64_t now);

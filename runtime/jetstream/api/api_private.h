@@ -207,7 +207,7 @@ void start_server_remove(struct js_call *);
 void start_server_evacuate(struct js_call *);
 void start_account_move(struct js_call *);
 void start_account_cancel_move(struct js_call *);
-void finish_cluster_call(struct js_call *, const struct js_task_result *);
+void finish_with_success(struct js_call *, const struct js_task_result *);
 void start_nothing(struct js_call *); /* replies that JetStream is not enabled */
 
 void start_stream_create(struct js_call *);
@@ -238,7 +238,6 @@ void finish_msg_delete(struct js_call *, const struct js_task_result *);
 void start_consumer_create(struct js_call *);
 void finish_consumer_create(struct js_call *, const struct js_task_result *);
 void start_consumer_delete(struct js_call *);
-void finish_consumer_delete(struct js_call *, const struct js_task_result *);
 void start_consumer_info(struct js_call *);
 void finish_consumer_info(struct js_call *, const struct js_task_result *);
 void start_consumer_pause(struct js_call *);

@@ -144,8 +144,7 @@ void change_log_consumer_reset(const struct js_api *api, const struct js_api_req
     if (!slice_starts(r->subject, prefix) || r->reply.len == 0 ||
         !codec_subject_token(&c.consumer, &c.stream))
         return;
-    const struct catalog_account *account = catalog_find_account(api->options.meta, r->account);
-    const struct catalog_stream *stream = account != NULL ? catalog_stream(account, c.stream) : NULL;
+    const struct catalog_stream *stream = catalog_find_stream(api->options.meta, r->account, c.stream);
     const struct catalog_consumer *consumer = stream != NULL ? catalog_consumer(stream, c.consumer) : NULL;
     if (consumer == NULL || consumer->config.durable_name.len == 0 || !js_reset_read(r->data, &seq, &why))
         return;

@@ -104,7 +104,7 @@ void call_step_down(struct js_call *call)
     call_run(call);
 }
 
-void finish_cluster_call(struct js_call *call, const struct js_task_result *answer)
+void finish_with_success(struct js_call *call, const struct js_task_result *answer)
 {
     if (!call_failed(call, answer))
         reply_success(call);

@@ -362,12 +362,6 @@ void start_consumer_delete(struct js_call *call)
     }
 }
 
-void finish_consumer_delete(struct js_call *call, const struct js_task_result *answer)
-{
-    if (!call_failed(call, answer))
-        reply_success(call);
-}
-
 /* ----------------------------------------------------------------------------------------------- pause */
 
 struct pause_body {
@@ -427,15 +421,6 @@ static const struct codec_json_field unpin_rows[] = {
 static const struct codec_json_table unpin_table =
     CODEC_JSON_TABLE("server.JSApiConsumerUnpinRequest", struct unpin_body, unpin_rows);
 
-static bool has_group(const struct consumer_config *c, slice group)
-{
-    for (size_t i = 0; i < c->priority_groups.count; i++) {
-        if (slice_eq(c->priority_groups.items[i], group))
-            return true;
-    }
-    return false;
-}
-
 void start_consumer_unpin(struct js_call *call)
 {
     const struct unpin_body *b = call_check_api_level(call) ? js_body_read(call, &unpin_table, false) : NULL;
@@ -454,7 +439,7 @@ void start_consumer_unpin(struct js_call *call)
     const struct catalog_consumer *c = call_need_account(call) == NULL ? NULL : call_need_consumer(call);
     if (c == NULL)
         return;
-    if (has_group(&c->config, b->group)) {
+    if (js_list_has(&c->config.priority_groups, b->group)) {
         call_run_one(call, JS_CONSUMER_UNPIN);
         return;
     }

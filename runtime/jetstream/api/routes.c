@@ -16,7 +16,7 @@
     {pattern, type, zeros, JS_SCOPE_META, stream, 0, start_##name, finish_##name, gather}
 /* An endpoint that needs a cluster and replies only with success or an error. */
 #define CLUSTER(asked, pattern, type, stream, consumer, name) \
-    {pattern, type, "", JS_SCOPE_##asked, stream, consumer, start_##name, finish_cluster_call, NULL}
+    {pattern, type, "", JS_SCOPE_##asked, stream, consumer, start_##name, finish_with_success, NULL}
 /* The endpoints that move a stream, whose account and name are in the subject. A Go meta leader leaves the
  * subject of a move in the assignment, and the stream's leader then replies as to an update. */
 #define MOVES                                                                                  \
@@ -46,11 +46,11 @@ static const struct route routes[] = {
     NOW(META, "CONSUMER.NAMES.*", "consumer_names_response", PAGED ",\"consumers\":[]", 5, consumer_names),
     LIST("CONSUMER.LIST.*", "consumer_list_response", PAGED ",\"consumers\":[]", 5, consumer_list, gather_consumer),
     TASK(CONSUMER_INFO, "CONSUMER.INFO.*.*", "consumer_info_response", "", 5, 6, consumer_info),
-    TASK(META, "CONSUMER.DELETE.*.*", "consumer_delete_response", "", 5, 6, consumer_delete),
+    {"CONSUMER.DELETE.*.*", "consumer_delete_response", "", JS_SCOPE_META, 5, 6, start_consumer_delete, finish_with_success, NULL},
     TASK(META, "CONSUMER.PAUSE.*.*", "consumer_pause_response", UNPAUSED, 5, 6, consumer_pause),
     TASK(CONSUMER, "CONSUMER.UNPIN.*.*", "consumer_unpin_response", "", 5, 6, consumer_unpin),
-    {"CONSUMER.REDRIVE.*.*", "consumer_redrive_response", "", JS_SCOPE_CONSUMER, 5, 6, start_consumer_redrive, finish_cluster_call, NULL},
-    {"CONSUMER.RELEASE.*.*", "consumer_release_response", "", JS_SCOPE_CONSUMER, 5, 6, start_consumer_redrive, finish_cluster_call, NULL},
+    {"CONSUMER.REDRIVE.*.*", "consumer_redrive_response", "", JS_SCOPE_CONSUMER, 5, 6, start_consumer_redrive, finish_with_success, NULL},
+    {"CONSUMER.RELEASE.*.*", "consumer_release_response", "", JS_SCOPE_CONSUMER, 5, 6, start_consumer_redrive, finish_with_success, NULL},
     CLUSTER(META, "STREAM.PEER.REMOVE.*", "stream_remove_peer_response", 6, 0, replace_peer),
     CLUSTER(META, "STREAM.PEER.EVACUATE.*", "stream_evacuate_peer_response", 6, 0, evacuate_peer),
     {"STREAM.CANCEL_MOVE.*", "stream_cancel_move_response", "", JS_SCOPE_META, 5, 0, start_cancel_move, finish_stream_update, NULL},

@@ -105,11 +105,6 @@ void finish_stream_snapshot(struct js_call *call, const struct js_task_result *a
     reply_end(call, &w);
 }
 
-void js_api_snapshot_ended(struct js_api *api, const struct js_transfer *t, const char *error, int64_t now)
-{
-    advise_snapshot_complete(api, t, error, now);
-}
-
 /* ------------------------------------------------------------------------------------------------- restore
  */
 
@@ -241,8 +236,7 @@ void js_api_restore_dropped(struct js_api *api, const struct js_transfer *t)
 
 void js_api_restore_ended(struct js_api *api, const struct js_transfer *t, bool silent, int64_t now)
 {
-    const struct catalog_account *a = catalog_find_account(api->options.meta, t->account);
-    struct catalog_stream *s = a == NULL ? NULL : catalog_stream(a, t->stream);
+    struct catalog_stream *s = catalog_find_stream(api->options.meta, t->account, t->stream);
     if (s == NULL || !s->hidden) { /* The account was purged, or has lost JetStream. */
         js_api_restore_dropped(api, t);
         return;

@@ -4,8 +4,6 @@
 #include "jetstream/raft_groups/peers.h"
 #include "jetstream/directory/root.h"
 
-#include <stdio.h>
-
 #define ANNOUNCEMENT_TTL (3 * RAFT_S)
 #define ID_LEN           8
 

@@ -63,11 +63,7 @@ static const struct codec_json_table group_table =
 
 bool asset_group_has(const struct asset_group *g, slice peer)
 {
-    for (size_t i = 0; i < g->peers.count; i++) {
-        if (slice_eq(g->peers.items[i], peer))
-            return true;
-    }
-    return false;
+    return js_list_has(&g->peers, peer);
 }
 
 bool asset_group_equal(const struct asset_group *a, const struct asset_group *b)

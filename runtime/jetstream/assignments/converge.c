@@ -23,13 +23,6 @@ static const struct converge_peer *find(const struct converge_view *v, slice id)
     return NULL;
 }
 
-static struct peer_set set_of(const struct codec_json_strings *ids)
-{
-    struct peer_set s = {0};
-    peer_set_add_all(&s, ids);
-    return s;
-}
-
 static struct peer_set without(const struct peer_set *all, const struct peer_set *these)
 {
     struct peer_set s = {0};
@@ -284,7 +277,7 @@ static bool plan_wider_assignment(struct plan *w)
 
 static bool plan_membership_report(struct plan *w)
 {
-    const struct peer_set known = set_of(&w->s->group->desired.members), now = members_with_data(w);
+    const struct peer_set known = peer_set_of(&w->s->group->desired.members), now = members_with_data(w);
     if (known.count == 0 || without(&now, &known).count == 0)
         return false;
     report(w, &w->assigned);
@@ -332,8 +325,8 @@ void converge_next(const struct converge_input *s, struct converge_step *step)
 {
     struct plan w = {.s = s,
                      .step = step,
-                     .assigned = set_of(&s->group->peers),
-                     .desired = set_of(&s->group->desired.peers)};
+                     .assigned = peer_set_of(&s->group->peers),
+                     .desired = peer_set_of(&s->group->desired.peers)};
     *step = (struct converge_step){.act = CONVERGE_WAIT, .type = "membership"};
     for (size_t i = 0; i < s->view->count; i++) {
         if (s->view->peers[i].member)

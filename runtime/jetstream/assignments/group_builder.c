@@ -5,22 +5,15 @@
 
 /* ---- loading and finishing a builder ---- */
 
-static struct peer_set set_of(const struct codec_json_strings *ids)
-{
-    struct peer_set s = {0};
-    peer_set_add_all(&s, ids);
-    return s;
-}
-
 bool regroup_begin(struct group_builder *d, const struct asset_group *g)
 {
     d->group = *g;
-    d->peers = set_of(&g->peers);
-    d->excluded = set_of(&g->excluded);
-    d->desired = set_of(&g->desired.peers);
-    d->removed = set_of(&g->desired.removed);
-    d->members = set_of(&g->desired.members);
-    d->origin = set_of(&g->desired.origin.peers);
+    d->peers = peer_set_of(&g->peers);
+    d->excluded = peer_set_of(&g->excluded);
+    d->desired = peer_set_of(&g->desired.peers);
+    d->removed = peer_set_of(&g->desired.removed);
+    d->members = peer_set_of(&g->desired.members);
+    d->origin = peer_set_of(&g->desired.origin.peers);
     return !d->peers.cut && !d->excluded.cut && !d->desired.cut && !d->removed.cut && !d->members.cut &&
            !d->origin.cut;
 }
@@ -114,10 +107,7 @@ void regroup_drop(struct group_builder *d, const struct peer_set *ids)
 
 bool peer_set_equal(const struct peer_set *a, const struct peer_set *b)
 {
-    size_t same = 0;
-    while (same < a->count && same < b->count && slice_eq(a->ids[same], b->ids[same]))
-        same++;
-    return same == a->count && same == b->count;
+    return js_lists_equal(a->ids, a->count, b->ids, b->count);
 }
 
 static void tidy_preferred(const struct group_builder *d, slice *preferred)
@@ -144,10 +134,9 @@ const struct codec_json_strings *group_target(const struct asset_group *g)
     return g->has_desired && !g->desired.scale_down ? &g->desired.peers : &g->peers;
 }
 
-static bool list_has_id(const struct codec_json_strings *ids, slice id)
+struct peer_set group_target_or_peers(const struct asset_group *g)
 {
-    const struct asset_group g = {.peers = *ids};
-    return asset_group_has(&g, id);
+    return peer_set_of(g->has_desired ? &g->desired.peers : &g->peers);
 }
 
 bool group_has_log(const struct asset_group *g)
@@ -159,23 +148,22 @@ bool group_founder(const struct asset_group *g, slice id)
 {
     const struct codec_json_strings *members =
         g->has_desired && g->desired.members.count > 0 ? &g->desired.members : &g->peers;
-    return group_has_log(g) && members->count == 1 && list_has_id(members, id);
+    return group_has_log(g) && members->count == 1 && js_list_has(members, id);
 }
 
 bool group_lingers(const struct asset_group *g, slice id)
 {
-    return g->has_desired && list_has_id(&g->desired.removed, id) && !list_has_id(&g->peers, id);
+    return g->has_desired && js_list_has(&g->desired.removed, id) && !js_list_has(&g->peers, id);
 }
 
 bool group_learner(const struct asset_group *g, slice id, bool recovered)
 {
     if (!g->has_desired || g->desired.members.count == 0)
         return g->scale_up && !recovered && !slice_eq(id, g->preferred);
-    return !list_has_id(&g->desired.members, id);
+    return !js_list_has(&g->desired.members, id);
 }
 
 bool group_touches(const struct asset_group *g, slice id)
 {
-    const struct asset_group there = {.peers = g->desired.peers};
-    return asset_group_has(g, id) || (g->has_desired && asset_group_has(&there, id));
+    return asset_group_has(g, id) || (g->has_desired && js_list_has(&g->desired.peers, id));
 }

@@ -56,6 +56,8 @@ bool peer_set_equal(const struct peer_set *, const struct peer_set *);
 /* Returns the group's target servers. It returns the current ones if there is no target, or if the group's
  * leader has yet to choose which to keep. */
 const struct codec_json_strings *group_target(const struct asset_group *);
+/* Returns the group's target servers, or its current ones if it has no target. */
+struct peer_set group_target_or_peers(const struct asset_group *);
 /* Returns true if the group needs a Raft log: it has several servers, or is being reconfigured. */
 bool group_has_log(const struct asset_group *);
 /* Returns true if the group has a log and this server alone has the data, so that the log begins with it. */

@@ -54,8 +54,7 @@ bool lead_needs_midge(const struct meta_lead *l, slice account, slice stream)
 
 bool lead_is_on_midge(const struct placement_state *s, const struct asset_group *g)
 {
-    struct peer_set ids = {0};
-    peer_set_add_all(&ids, &g->peers);
+    struct peer_set ids = peer_set_of(&g->peers);
     peer_set_add_all(&ids, group_target(g));
     size_t count = ids.count;
     placement_keep_midge(s, &ids);
@@ -154,12 +153,8 @@ static void count_stream(const struct meta_lead *l, const struct asset_stream *s
 
 void lead_count_loads(struct meta_lead *l)
 {
-    const struct names *accounts = meta_engine_accounts(l->ahead);
-    for (size_t i = 0; i < accounts->count; i++) {
-        const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
-        for (size_t j = 0; j < streams->count; j++)
-            count_stream(l, streams->items[j].value);
-    }
+    for (struct meta_walk w = {.table = l->ahead}; meta_walk_next(&w);)
+        count_stream(l, w.stream);
 }
 
 struct placement_state *lead_refresh(struct meta_lead *l, bool counted)

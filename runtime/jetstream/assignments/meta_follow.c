@@ -17,12 +17,6 @@ struct stand {
     bool scaling, lost;
 };
 
-static bool has(const struct codec_json_strings *list, slice id)
-{
-    const struct asset_group g = {.peers = *list};
-    return asset_group_has(&g, id);
-}
-
 /* Returns whether all target servers are in the group, and a quorum of them has the data. */
 static bool has_arrived(const struct asset_group *g)
 {
@@ -31,7 +25,7 @@ static bool has_arrived(const struct asset_group *g)
     for (size_t i = 0; i < d->peers.count; i++) {
         if (!asset_group_has(g, d->peers.items[i]))
             return false;
-        members += has(&d->members, d->peers.items[i]);
+        members += js_list_has(&d->members, d->peers.items[i]);
     }
     return members >= d->peers.count / 2 + 1;
 }
@@ -42,7 +36,7 @@ static bool is_on_lost_server(const struct asset_group *stream, const struct ass
     for (size_t i = 0; i < consumer->peers.count; i++) {
         slice id = consumer->peers.items[i];
         if (!asset_group_has(stream, id) ||
-            (has(&stream->desired.removed, id) && !has(&consumer->desired.removed, id)))
+            (js_list_has(&stream->desired.removed, id) && !js_list_has(&consumer->desired.removed, id)))
             return true;
     }
     return false;
@@ -94,7 +88,7 @@ static struct peer_set new_peers(const struct follow *w, const struct stand *s)
     while (home.count < s->wanted && rest.count > 0) {
         slice id = placement_pick(&w->lead->placement_view, &rest, lead_stream_key(w->stream));
         peer_set_remove(&rest, id);
-        if (members->count == 0 || has(members, id))
+        if (members->count == 0 || js_list_has(members, id))
             peer_set_add(&home, id);
         else
             peer_set_add(&second, id);
@@ -211,9 +205,8 @@ bool lead_replace_in_consumer(struct meta_lead *l, const struct stream_assignmen
 {
     const struct asset_group *g = &c->group;
     struct consumer_assignment a = *c;
-    struct peer_set base = {0}, stay, gone = {0};
+    struct peer_set base = group_target_or_peers(g), stay, gone = {0};
     struct group_builder d;
-    peer_set_add_all(&base, g->has_desired ? &g->desired.peers : &g->peers);
     peer_set_add(&gone, peer);
     stay = base;
     peer_set_remove(&stay, peer);

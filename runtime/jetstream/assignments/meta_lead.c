@@ -260,20 +260,18 @@ uint64_t lead_stream_key(const struct stream_assignment *s)
 static void servers_for_new_consumer(const struct asset_group *g, struct peer_set *out)
 {
     const struct group_desired *d = &g->desired;
-    const struct asset_group wanted = {.peers = d->peers}, members = {.peers = d->members},
-                             origin = {.peers = d->origin.peers};
     size_t there = 0, ready = 0;
     *out = (struct peer_set){0};
     for (size_t i = 0; i < d->peers.count; i++) {
         there += asset_group_has(g, d->peers.items[i]);
-        ready += asset_group_has(&members, d->peers.items[i]);
+        ready += js_list_has(&d->members, d->peers.items[i]);
     }
     bool settled = !g->has_desired || d->scale_down || d->members.count == 0;
     bool arrived = there == d->peers.count && ready >= d->peers.count / 2 + 1;
     for (size_t i = 0; i < g->peers.count; i++) {
         slice id = g->peers.items[i];
-        bool old = !d->move || !d->has_origin || asset_group_has(&origin, id);
-        if (settled || (arrived ? asset_group_has(&wanted, id) : old))
+        bool old = !d->move || !d->has_origin || js_list_has(&d->origin.peers, id);
+        if (settled || (arrived ? js_list_has(&d->peers, id) : old))
             peer_set_add(out, id);
     }
 }
@@ -283,12 +281,11 @@ static void servers_for_new_consumer(const struct asset_group *g, struct peer_se
 static void choose_consumer_servers(struct placement_state *s, const struct asset_group *stream,
                                     struct peer_set *ids, size_t count)
 {
-    const struct asset_group wanted = {.peers = stream->desired.peers},
-                             members = {.peers = stream->desired.members};
     struct peer_set order[4] = {{0}}, chosen = {0};
     while (ids->count > 0) {
         slice id = ids->ids[placement_random(s, ids->count)];
-        bool has_data = stream->has_desired && asset_group_has(&wanted, id) && asset_group_has(&members, id);
+        bool has_data = stream->has_desired && js_list_has(&stream->desired.peers, id) &&
+                        js_list_has(&stream->desired.members, id);
         peer_set_add(&order[(has_data ? 0 : 2) + !placement_member(s, id)->caught_up], id);
         peer_set_remove(ids, id);
     }
@@ -330,8 +327,8 @@ bool lead_place_consumer(struct meta_lead *l, const struct stream_assignment *s,
     d->peers = some ? online : all;
     assert(d->peers.count == replicas);
     for (size_t i = 0; i < d->peers.count; i++) {
-        const struct asset_group members = {.peers = s->group.desired.members};
-        if (!s->group.has_desired || members.peers.count == 0 || asset_group_has(&members, d->peers.ids[i]))
+        const struct codec_json_strings *members = &s->group.desired.members;
+        if (!s->group.has_desired || members->count == 0 || js_list_has(members, d->peers.ids[i]))
             peer_set_add(&ready, d->peers.ids[i]);
     }
     d->group.preferred = placement_pick(placement_view, &ready, lead_stream_key(s));

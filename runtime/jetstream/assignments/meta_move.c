@@ -63,11 +63,10 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, slice
 {
     struct stream_config config = a->config;
     const struct peer_set avoid = {.count = 1, .ids = {leaving}};
-    struct peer_set stay = {0};
+    struct peer_set stay = group_target_or_peers(&a->group);
     struct placement_refusal why = {0};
     slice *list;
     add_placement_tags(&config, tags, &list);
-    peer_set_add_all(&stay, a->group.has_desired ? &a->group.desired.peers : &a->group.peers);
     peer_set_remove(&stay, leaving);
     struct placement_request request = {
         .replicas = config.num_replicas < 1 ? 1 : (size_t)config.num_replicas,
@@ -100,11 +99,11 @@ bool meta_lead_move_stream(struct meta_lead *l, const struct meta_request *req, 
         return js_fail(f, JS_ERR_STREAM_NOT_FOUND);
     lead_refresh(l, true);
     const struct asset_group *g = &s->now->group;
-    const struct asset_group here = {.peers = g->has_desired ? g->desired.peers : g->peers};
-    slice leaving = to->server.len == 0 ? here.peers.items[0] : server_named(&l->placement_view, to);
+    const struct codec_json_strings *here = g->has_desired ? &g->desired.peers : &g->peers;
+    slice leaving = to->server.len == 0 ? here->items[0] : server_named(&l->placement_view, to);
     if (leaving.len == 0)
         return js_fail(f, JS_ERR_CLUSTER_SERVER_NOT_MEMBER);
-    if (!asset_group_has(&here, leaving))
+    if (!js_list_has(here, leaving))
         return js_fail(f, JS_ERR_CLUSTER_PEER_NOT_MEMBER);
     if (!choose(l, s->now, leaving, &to->tags, &next, &cluster, f))
         return false;

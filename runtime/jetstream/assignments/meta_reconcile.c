@@ -69,8 +69,7 @@ static bool set_initial_target(const struct step *s, struct group_builder *d)
  * invalid. */
 static bool scale_down(const struct step *s, struct group_builder *d)
 {
-    struct peer_set chosen = {0};
-    peer_set_add_all(&chosen, &s->report->scale_down_peers);
+    struct peer_set chosen = peer_set_of(&s->report->scale_down_peers);
     for (size_t i = 0; i < chosen.count; i++) {
         if (!peer_set_has(&d->desired, chosen.ids[i]))
             return false;

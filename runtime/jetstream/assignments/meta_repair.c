@@ -16,13 +16,6 @@ struct leaving {
     int64_t now;
 };
 
-static struct peer_set target_or_current_peers(const struct asset_group *g)
-{
-    struct peer_set s = {0};
-    peer_set_add_all(&s, g->has_desired ? &g->desired.peers : &g->peers);
-    return s;
-}
-
 /* During a scale-down the targets are the servers among which the leader has yet to choose. */
 static bool lacks_peers(const struct stream_config *c, const struct group_builder *d)
 {
@@ -117,7 +110,7 @@ static bool has_last_state(const struct meta_lead *l, const struct asset_stream 
 static bool can_hand_over_ephemeral(const struct meta_lead *l, const struct asset_stream *s, slice peer)
 {
     const struct placement_member *m = placement_member(&l->placement_view, peer);
-    const struct peer_set target = target_or_current_peers(&s->now->group);
+    const struct peer_set target = group_target_or_peers(&s->now->group);
     if (m == NULL || !js_peer_takes_handovers(m->peer) || !peer_set_has(&target, peer))
         return false;
     for (size_t i = 0; i < s->consumers.count; i++) {
@@ -145,7 +138,7 @@ static bool build_replacement_group(struct meta_lead *l, const struct stream_ass
                                     const struct leaving *w, struct group_builder *d)
 {
     const struct asset_group *g = &a->group;
-    struct peer_set base = target_or_current_peers(g), stay = base, excluded = {0}, next;
+    struct peer_set base = group_target_or_peers(g), stay = base, excluded = {0}, next;
     slice cluster = g->has_desired ? g->desired.cluster : g->cluster;
     if (is_only_on_removed_servers(l, a, w) || !regroup_begin(d, g))
         return false;
@@ -168,8 +161,7 @@ static bool build_replacement_group(struct meta_lead *l, const struct stream_ass
         regroup_drop(d, &w->ids);
     if (d->desired.count == 0)
         return false;
-    struct peer_set there = {0};
-    peer_set_add_all(&there, &g->peers);
+    struct peer_set there = peer_set_of(&g->peers);
     if (peer_set_equal(&there, &d->peers) && peer_set_equal(&base, &d->desired))
         return false;
     if (d->peers.count == 0)
@@ -262,14 +254,9 @@ typedef bool (*stream_fn)(struct meta_lead *, const struct asset_stream *, const
  * remove no stream. */
 static bool each_stream(struct meta_lead *l, stream_fn fn, const struct leaving *w, struct js_failure *f)
 {
-    const struct names *accounts = meta_engine_accounts(l->ahead);
-    for (size_t i = 0; i < accounts->count; i++) {
-        const struct names *streams = meta_engine_streams_of(accounts->items[i].value);
-        for (size_t j = 0; j < streams->count; j++) {
-            const struct asset_stream *s = streams->items[j].value;
-            if (s->stopped == NULL && !fn(l, s, w, f))
-                return false;
-        }
+    for (struct meta_walk at = {.table = l->ahead}; meta_walk_next(&at);) {
+        if (at.stream->stopped == NULL && !fn(l, at.stream, w, f))
+            return false;
     }
     return true;
 }
@@ -356,7 +343,7 @@ static bool list_only_replicas(struct meta_lead *l, const struct asset_stream *s
 static bool list_unreplaced(struct meta_lead *l, const struct asset_stream *s, const struct leaving *w,
                             struct js_failure *f)
 {
-    const struct peer_set target = target_or_current_peers(&s->now->group);
+    const struct peer_set target = group_target_or_peers(&s->now->group);
     struct group_builder d;
     if (!peer_set_has(&target, w->ids.ids[0]))
         return true;
@@ -384,8 +371,7 @@ bool meta_lead_check_leave(struct meta_lead *l, slice peer, bool wait, struct js
 /* Returns the group's servers that are not members of the meta group. */
 static struct peer_set peers_outside_meta_group(const struct placement_state *s, const struct asset_group *g)
 {
-    struct peer_set all = {0}, out = {0};
-    peer_set_add_all(&all, &g->peers);
+    struct peer_set all = peer_set_of(&g->peers), out = {0};
     peer_set_add_all(&all, &g->desired.peers);
     for (size_t i = 0; i < all.count; i++) {
         if (placement_member(s, all.ids[i]) == NULL)

@@ -82,14 +82,6 @@ static bool move(struct change *c)
     return true;
 }
 
-/* Returns the stream's target servers, or its current ones if it has no target. */
-static struct peer_set present(const struct stream_assignment *a)
-{
-    struct peer_set s = {0};
-    peer_set_add_all(&s, a->group.has_desired ? &a->group.desired.peers : &a->group.peers);
-    return s;
-}
-
 static bool scale_up(struct change *c, const struct peer_set *now)
 {
     struct asset_group *g = &c->builder.group;
@@ -123,7 +115,7 @@ static bool scale_up(struct change *c, const struct peer_set *now)
 
 static bool scale(struct change *c)
 {
-    struct peer_set now = present(c->old);
+    struct peer_set now = group_target_or_peers(&c->old->group);
     if ((size_t)c->next->num_replicas > now.count)
         return scale_up(c, &now);
     set_group_target(c, &now, c->builder.group.cluster, c->builder.group.preferred);
@@ -242,7 +234,7 @@ static bool check_room(const struct change *c, const struct asset_group *next)
 {
     int64_t more = stream_reserved_bytes(c->next) - stream_reserved_bytes(&c->old->config);
     bool memory = c->next->storage == STORE_MEMORY;
-    const struct peer_set before = present(c->old);
+    const struct peer_set before = group_target_or_peers(&c->old->group);
     const struct codec_json_strings *after = group_target(next);
     for (size_t i = 0; more > 0 && i < after->count; i++) {
         const struct placement_member *m = placement_member(&c->lead->placement_view, after->items[i]);
@@ -288,8 +280,7 @@ static bool grow_consumer(struct meta_lead *l, const struct stream_assignment *s
                           const struct consumer_assignment *old, const struct consumer_assignment *a,
                           size_t replicas, struct group_builder *d, struct js_failure *f)
 {
-    struct peer_set stream = {0}, peers = d->peers, counted, fresh;
-    peer_set_add_all(&stream, &s->group.peers);
+    struct peer_set stream = peer_set_of(&s->group.peers), peers = d->peers, counted, fresh;
     if (stream.count < replicas)
         return js_fail(f, JS_ERR_CONSUMER_REPLICAS_EXCEEDS_STREAM);
     if (consumer_needs_midge(&a->config))

@@ -22,12 +22,11 @@ void migration_note(struct migration *m, const struct peer_state *report, int64_
 /* A stream stays on the servers of its consumers until those have moved. */
 static void find_hosts(struct migration *m, struct converge_input *in, const struct asset_stream *s)
 {
-    const struct asset_group wanted = {.peers = in->group->desired.peers};
     for (size_t i = 0; i < s->consumers.count; i++) {
         const struct asset_consumer *c = s->consumers.items[i].value;
         for (size_t j = 0; c->now != NULL && c->stopped == NULL && j < c->now->group.peers.count; j++) {
             peer_set_add(&m->hosts, c->now->group.peers.items[j]);
-            if (!asset_group_has(&wanted, c->now->group.peers.items[j]))
+            if (!js_list_has(&in->group->desired.peers, c->now->group.peers.items[j]))
                 in->straggler = c->name;
         }
     }
@@ -35,11 +34,10 @@ static void find_hosts(struct migration *m, struct converge_input *in, const str
 
 static bool lacks_report(const struct converge_input *in)
 {
-    const struct asset_group wanted = {.peers = in->group->desired.peers};
     for (size_t i = 0; i < in->view->count; i++) {
         slice id = slice_make(in->view->peers[i].id, 8);
-        if (in->view->peers[i].member && !slice_eq(id, in->self) && asset_group_has(&wanted, id) &&
-            !peer_set_has(in->holders, id))
+        if (in->view->peers[i].member && !slice_eq(id, in->self) &&
+            js_list_has(&in->group->desired.peers, id) && !peer_set_has(in->holders, id))
             return true;
     }
     return false;

@@ -6,17 +6,13 @@
 
 #include <assert.h>
 #include <stdlib.h>
-#include <strings.h>
 
 /* ---- sets ---- */
 
 bool peer_set_has(const struct peer_set *s, slice id)
 {
-    for (size_t i = 0; i < s->count; i++) {
-        if (slice_eq(s->ids[i], id))
-            return true;
-    }
-    return false;
+    const struct codec_json_strings ids = peer_set_list(s);
+    return js_list_has(&ids, id);
 }
 
 void peer_set_add(struct peer_set *s, slice id)
@@ -33,6 +29,13 @@ void peer_set_add_all(struct peer_set *s, const struct codec_json_strings *ids)
 {
     for (size_t i = 0; i < ids->count; i++)
         peer_set_add(s, ids->items[i]);
+}
+
+struct peer_set peer_set_of(const struct codec_json_strings *ids)
+{
+    struct peer_set s = {0};
+    peer_set_add_all(&s, ids);
+    return s;
 }
 
 void peer_set_remove(struct peer_set *s, slice id)

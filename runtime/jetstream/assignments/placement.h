@@ -25,6 +25,7 @@ struct peer_set {
     slice ids[PEER_SET_MAX];
 };
 
+struct peer_set peer_set_of(const struct codec_json_strings *);
 bool peer_set_has(const struct peer_set *, slice id);
 void peer_set_add(struct peer_set *, slice id);
 void peer_set_add_all(struct peer_set *, const struct codec_json_strings *);

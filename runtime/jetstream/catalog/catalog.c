@@ -141,7 +141,7 @@ bool catalog_has_account(struct catalog *m, slice account)
     return has;
 }
 
-static const struct catalog_stream *find_stream(const struct catalog *m, slice account, slice stream)
+struct catalog_stream *catalog_find_stream(const struct catalog *m, slice account, slice stream)
 {
     const struct catalog_account *a = catalog_find_account(m, account);
     return a == NULL ? NULL : catalog_stream(a, stream);
@@ -151,7 +151,7 @@ bool catalog_copy_stream(struct catalog *m, slice account, slice stream, struct 
 {
     *out = (struct stream_config){0};
     pthread_mutex_lock(&m->lock);
-    const struct catalog_stream *s = find_stream(m, account, stream);
+    const struct catalog_stream *s = catalog_find_stream(m, account, stream);
     bool copied = s != NULL && stream_config_copy(out, &s->config);
     pthread_mutex_unlock(&m->lock);
     return copied;
@@ -162,7 +162,7 @@ bool catalog_copy_consumer(struct catalog *m, slice account, slice stream, slice
 {
     *out = (struct consumer_config){0};
     pthread_mutex_lock(&m->lock);
-    const struct catalog_stream *s = find_stream(m, account, stream);
+    const struct catalog_stream *s = catalog_find_stream(m, account, stream);
     const struct catalog_consumer *c = s == NULL ? NULL : catalog_consumer(s, consumer);
     if (c != NULL && !consumer_config_copy(out, &c->config))
         *out = (struct consumer_config){0};
@@ -173,7 +173,7 @@ bool catalog_copy_consumer(struct catalog *m, slice account, slice stream, slice
 bool catalog_does_stream_remove_on_ack(struct catalog *m, slice account, slice stream)
 {
     pthread_mutex_lock(&m->lock);
-    const struct catalog_stream *s = find_stream(m, account, stream);
+    const struct catalog_stream *s = catalog_find_stream(m, account, stream);
     const bool removes = s != NULL && s->config.retention != RETENTION_LIMITS;
     pthread_mutex_unlock(&m->lock);
     return removes;

@@ -128,6 +128,7 @@ struct catalog_totals catalog_account_totals(const struct catalog_account *, int
 
 /* Returns the stream, even a hidden one, or NULL. */
 struct catalog_stream *catalog_stream(const struct catalog_account *, slice name);
+struct catalog_stream *catalog_find_stream(const struct catalog *, slice account, slice stream);
 
 /* Returns the context in which stream_config_check validates a configuration of this account. */
 struct stream_rules catalog_stream_validation_rules(const struct catalog_account *,

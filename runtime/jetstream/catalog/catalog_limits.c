@@ -1,5 +1,6 @@
 /* Counts what an account has, and checks streams against its limits (docs/spec/jetstream-api.md 6). */
 #include "jetstream/catalog/catalog_private.h"
+#include "jetstream/catalog/account_usage.h"
 #include "jetstream/config/tier_settings.h"
 
 #include "account/accounts.h"
@@ -58,14 +59,9 @@ const struct js_account_limits *catalog_account_limits(const struct catalog_acco
 
 /* ---- totals ---- */
 
-static size_t totals_index(int64_t replicas)
-{
-    return replicas < 1 ? 1 : replicas > JS_REPLICAS_MAX ? JS_REPLICAS_MAX : (size_t)replicas;
-}
-
 void catalog_adjust_totals_for_stream(const struct catalog_stream *s, int sign)
 {
-    struct catalog_totals *t = &s->account->sums[totals_index(s->config.num_replicas)];
+    struct catalog_totals *t = &s->account->sums[usage_tier(s->config.num_replicas)];
     uint64_t one = (uint64_t)(int64_t)sign,
              bytes = s->config.max_bytes > 0 ? (uint64_t)s->config.max_bytes : 0;
     t->streams += one;
@@ -80,7 +76,7 @@ struct catalog_totals catalog_account_totals(const struct catalog_account *a, in
 {
     struct catalog_totals all = {0};
     if (replicas != 0)
-        return a->sums[totals_index(replicas)];
+        return a->sums[usage_tier(replicas)];
     for (size_t r = 1; r <= JS_REPLICAS_MAX; r++) {
         all.streams += a->sums[r].streams;
         all.consumers += a->sums[r].consumers;
@@ -120,9 +116,9 @@ static struct others count_others(const struct catalog_account *a, const struct 
     struct others o = {0, 0};
     for (size_t r = 1; r <= JS_REPLICAS_MAX; r++) {
         uint64_t streams = a->sums[r].streams, bytes = a->sums[r].reserved[c->storage];
-        if (a->limits.tiered && r != totals_index(c->num_replicas))
+        if (a->limits.tiered && r != usage_tier(c->num_replicas))
             continue;
-        if (same != NULL && totals_index(same->config.num_replicas) == r) {
+        if (same != NULL && usage_tier(same->config.num_replicas) == r) {
             streams--;
             if (same->config.storage == c->storage && same->config.max_bytes > 0)
                 bytes -= (uint64_t)same->config.max_bytes;
@@ -181,7 +177,7 @@ bool catalog_check_stream_update_limits(const struct catalog_account *a, const s
     if (limits == NULL)
         return js_fail(f, JS_ERR_NO_LIMITS);
     struct others others = count_others(a, c);
-    bool new_tier = a->limits.tiered && totals_index(c->num_replicas) != totals_index(old->num_replicas);
+    bool new_tier = a->limits.tiered && usage_tier(c->num_replicas) != usage_tier(old->num_replicas);
     if (new_tier && limits->max_streams > 0 && others.streams >= limits->max_streams)
         return js_fail(f, JS_ERR_MAXIMUM_STREAMS_LIMIT);
     int64_t taken = add(others.bytes, charged_bytes(a, c->num_replicas, c->max_bytes - more));

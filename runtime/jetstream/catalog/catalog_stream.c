@@ -6,7 +6,6 @@
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/tier_settings.h"
 #include <midge/subject.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 enum { SOURCES_MAX = 16384 };

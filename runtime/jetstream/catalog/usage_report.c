@@ -7,21 +7,13 @@
 /* The sizes of the head of a report with tiers, and of the head of each further tier. */
 enum { HEAD = 44, RECORD = 24 };
 
-static uint64_t read_little_endian(slice s, size_t at, size_t size)
-{
-    uint64_t v = 0;
-    for (size_t i = size; i-- > 0;)
-        v = v << 8 | s.ptr[at + i];
-    return v;
-}
-
 /* Adds a record, which begins with the bytes in memory and in files. The Go server's counters are signed and
  * can be negative for a moment. */
 static void add_record(struct usage_report *r, slice record, slice name)
 {
     unsigned tier = name.len == 2 && name.ptr[0] == 'R' ? (unsigned)(name.ptr[1] - '0') : USAGE_ALL;
     for (unsigned kind = 0; kind < USAGE_KINDS; kind++) {
-        uint64_t bytes = read_little_endian(record, kind == STORE_MEMORY ? 0 : 8, 8);
+        uint64_t bytes = get_u64(record.ptr + (kind == STORE_MEMORY ? 0 : 8));
         if (bytes > INT64_MAX)
             continue;
         r->bytes[USAGE_ALL][kind] = usage_sum(r->bytes[USAGE_ALL][kind], bytes);
@@ -34,17 +26,17 @@ bool usage_report_read(slice body, struct usage_report *r)
 {
     if (body.len < USAGE_REPORT_MIN)
         return false;
-    r->requests = read_little_endian(body, 16, 8);
-    r->errors = read_little_endian(body, 24, 8);
+    r->requests = get_u64(body.ptr + 16);
+    r->errors = get_u64(body.ptr + 24);
     if (body.len < HEAD) {
         add_record(r, body, SLICE_EMPTY);
         return true;
     }
     size_t head = HEAD;
-    for (uint64_t left = read_little_endian(body, 32, 4) + 1; left > 0; left--, head = RECORD) {
+    for (uint64_t left = (uint64_t)get_u32(body.ptr + 32) + 1; left > 0; left--, head = RECORD) {
         if (body.len < head)
             return false;
-        uint64_t name_len = read_little_endian(body, head - 8, 8);
+        uint64_t name_len = get_u64(body.ptr + head - 8);
         if (name_len > body.len - head)
             return false;
         add_record(r, body, slice_make(body.ptr + head, (size_t)name_len));

@@ -5,7 +5,6 @@
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/reserved.h"
-#include <errno.h>
 #include <midge/duration.h>
 #include <midge/quote.h>
 #include <midge/subject.h>

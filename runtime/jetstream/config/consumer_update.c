@@ -100,8 +100,5 @@ bool consumer_config_same_filters(const struct consumer_config *a, const struct 
 {
     size_t count, other;
     const slice *x = filters_of(a, &count), *y = filters_of(b, &other);
-    bool same = count == other;
-    for (size_t i = 0; same && i < count; i++)
-        same = slice_eq(x[i], y[i]);
-    return same;
+    return js_lists_equal(x, count, y, other);
 }

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #define KEY_LEVEL    SLICE_LIT("_nats.level")
-#define KEY_REQUIRED SLICE_LIT("_nats.req.level")
+#define KEY_REQUIRED "_nats.req.level"
 #define KEY_VERSION  SLICE_LIT("_nats.ver")
 
 size_t js_metadata_size(const struct codec_json_map *map)
@@ -22,11 +22,7 @@ size_t js_metadata_size(const struct codec_json_map *map)
 
 slice js_metadata_required(const struct codec_json_map *map)
 {
-    for (size_t i = 0; i < map->count; i++) {
-        if (slice_eq(map->items[i].key, KEY_REQUIRED))
-            return map->items[i].value;
-    }
-    return SLICE_EMPTY;
+    return js_metadata_get(map, KEY_REQUIRED);
 }
 
 bool js_metadata_supported(const struct codec_json_map *map)
@@ -80,7 +76,7 @@ static void drop(struct codec_json_map *map, slice key)
 
 struct codec_json_pair *js_metadata_for_storage(struct codec_json_map *map, int level)
 {
-    const struct codec_json_pair own = {KEY_REQUIRED, digit(level)};
+    const struct codec_json_pair own = {SLICE_LIT(KEY_REQUIRED), digit(level)};
     struct codec_json_pair *merged = merge_sorted_pairs(map, &own, 1);
     drop(map, KEY_LEVEL);
     drop(map, KEY_VERSION);

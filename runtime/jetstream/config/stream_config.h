@@ -23,6 +23,24 @@ enum stream_retention { RETENTION_LIMITS, RETENTION_INTEREST, RETENTION_WORKQUEU
 enum stream_compression { COMPRESSION_NONE, COMPRESSION_S2 };
 enum stream_persist { PERSIST_DEFAULT, PERSIST_ASYNC };
 
+static inline bool js_list_has(const struct codec_json_strings *list, slice text)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (slice_eq(list->items[i], text))
+            return true;
+    }
+    return false;
+}
+
+/* Returns true if both lists have the same items in the same order. */
+static inline bool js_lists_equal(const slice *a, size_t a_count, const slice *b, size_t b_count)
+{
+    bool same = a_count == b_count;
+    for (size_t i = 0; same && i < a_count; i++)
+        same = slice_eq(a[i], b[i]);
+    return same;
+}
+
 struct subject_mapping {
     slice src;
     slice dest;

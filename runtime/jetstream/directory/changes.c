@@ -126,17 +126,15 @@ bool change_system_account(struct store_change *c, slice account)
 {
     struct store_owner o = c->found.owner;
     char path[DISK_PATH_MAX];
-    struct files_list streams = {0};
+    SCOPED_FILES streams = {0};
     if (!o.member)
         return refuse(c, "the store is a single server's, which may start with any system account");
     if (!account_dir_is_usable(account) || !root_path(c->root, path, "%.*s/streams", ROOT_TEXT(account)))
         return refuse(c, "\"%.*s\" cannot be the name of an account", ROOT_TEXT(account));
     enum store_rc rc = files_list_dir(c->root->disk, path, &streams);
-    bool has_streams = rc == STORE_OK && streams.count > 0;
-    files_free_list(&streams);
     if (files_trouble(rc))
         return check(c, rc);
-    if (has_streams)
+    if (rc == STORE_OK && streams.count > 0)
         return refuse(c, "account \"%.*s\" has streams, and a system account cannot run any",
                       ROOT_TEXT(account));
     if (c->found.has_meta_group && !check(c, owner_move_groups(c->root, o.system_account, account, c->now)))

@@ -120,7 +120,7 @@ struct found_consumer *stored_read_consumer(struct stored_account a, const char 
                                             const char *name)
 {
     char path[DISK_PATH_MAX], context[2 * JS_NAME_MAX + 2];
-    struct meta_file file = {0};
+    SCOPED_META file = {0};
     struct js_failure why = {0};
     const slice directory = slice_str(name);
     struct found_consumer *c = must_calloc(1, sizeof *c + directory.len);
@@ -135,7 +135,6 @@ struct found_consumer *stored_read_consumer(struct stored_account a, const char 
         *a.no_memory |= file.fault_rc == STORE_NO_MEMORY || why.error == JS_ERR_INSUFFICIENT_RESOURCES;
     if (a.unreadable != NULL && !ok)
         *a.unreadable |= files_trouble(file.fault_rc) || why.error == JS_ERR_INSUFFICIENT_RESOURCES;
-    meta_free(&file);
     /* The Go server drops the name from the file of an ephemeral consumer that it has recovered. */
     if (ok && c->name.len == 0)
         c->name = slice_make(memcpy(c + 1, name, directory.len), directory.len);

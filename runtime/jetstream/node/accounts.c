@@ -80,7 +80,7 @@ static enum delivery_verdict on_request(struct delivery_service *ingress, struct
     struct js_account *a = CONTAINER_OF(ingress, struct js_account, ingress);
     if (!is_for_api(m->subject))
         return DELIVERY_NO;
-    struct codec_out json = js_out();
+    SCOPED_OUT json = js_out();
     bool has_none = !atomic_load(&a->has_jetstream);
     if (has_none && imports_jetstream_api(a))
         return DELIVERY_NO;
@@ -93,7 +93,6 @@ static enum delivery_verdict on_request(struct delivery_service *ingress, struct
     m->shown = codec_out_slice(&json);
     enum delivery_verdict v = internal_sub_ops.take(d, from, a->enqueue_sub, m);
     m->shown = shown;
-    free(json.ptr);
     return v;
 }
 
@@ -324,7 +323,8 @@ static bool apply_account_settings(struct js_account *a, struct account *account
     /* In a cluster, API requests arrive through the system account. */
     bool clustered = a->node->cluster != NULL;
     if (a->api_sub == NULL && !clustered)
-        a->api_sub = js_subscribe_service(a->node->api_shard, account, &a->ingress, SLICE_LIT("$JS.API.>"));
+        a->api_sub = js_subscribe_service(a->node->api_shard, account, &a->ingress, SLICE_LIT("$JS.API.>"),
+                                          SLICE_EMPTY);
     if (a->api_sub == NULL && !clustered)
         return false;
     if (!wanted) /* The system account has the files of the Raft groups. */

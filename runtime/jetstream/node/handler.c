@@ -14,7 +14,7 @@
 
 static void delete_direct_consumers(struct js_account *a, slice stream)
 {
-    const struct catalog_stream *s = js_node_listed(a->node, a->account->name, stream);
+    const struct catalog_stream *s = catalog_find_stream(a->node->meta, a->account->name, stream);
 
     if (s == NULL || names_get(&a->streams, stream) == NULL)
         return;
@@ -41,7 +41,7 @@ static bool refuses_clients(const struct js_node *n)
  * is a direct one. */
 static void expire(struct js_account *a, slice stream, slice consumer, int64_t created)
 {
-    const struct catalog_stream *s = js_node_listed(a->node, a->account->name, stream);
+    const struct catalog_stream *s = catalog_find_stream(a->node->meta, a->account->name, stream);
     struct catalog_consumer *c = s == NULL ? NULL : catalog_consumer(s, consumer);
     if (c == NULL || c->created != created || names_get(&a->streams, stream) == NULL ||
         (refuses_clients(a->node) && !consumer_is_probe(&c->config)))

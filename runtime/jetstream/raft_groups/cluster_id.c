@@ -93,11 +93,7 @@ static int64_t oldest_stream(const struct js_cluster *c)
 static bool is_member(const struct js_cluster *c, raft_id server)
 {
     const struct raft_status s = js_group_state(c->meta.group);
-    for (uint32_t i = 0; i < s.peers.count; i++) {
-        if (s.peers.ids[i] == server)
-            return true;
-    }
-    return false;
+    return js_group_has_member(&s, server);
 }
 
 static bool is_founded(const struct js_cluster *c)

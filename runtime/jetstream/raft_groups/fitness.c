@@ -114,14 +114,10 @@ void js_cluster_set_lag(struct js_cluster *c, struct js_lag *lag, bool lags, int
     lag->since = lags ? now | 1 : 0;
 }
 
-static uint64_t stream_of(const struct js_cluster *c, const struct raft_group *g)
-{
-    return js_traffic_stream(&c->wires[raft_group_loop(g)], g);
-}
-
 bool js_group_member_can_serve(const struct js_cluster *c, const struct raft_group *g, raft_id id)
 {
-    return js_peer_can_serve(js_peers_find(js_cluster_peers(c), id), stream_of(c, g));
+    return js_peer_can_serve(js_peers_find(js_cluster_peers(c), id),
+                             js_traffic_stream(&c->wires[raft_group_loop(g)], g));
 }
 
 bool js_group_has_able_peer(const struct js_cluster *c, const struct raft_group *g)
@@ -271,14 +267,6 @@ static struct js_report *list_lags(struct js_cluster *c)
     return r;
 }
 
-/* Returns whether the stored streams have been compared with the assignments. Until then the server does not
- * know which replicas it has to open. */
-static bool has_compared(const struct js_cluster *c)
-{
-    const struct js_meta_upper *user = c->options.meta;
-    return user == NULL || user->has_compared == NULL || user->has_compared(c->options.meta_ctx);
-}
-
 static void expire_reports(struct js_cluster *c)
 {
     const struct js_peers *all = js_cluster_peers(c);
@@ -322,7 +310,8 @@ void js_fitness_check(struct js_cluster *c)
     expire_reports(c);
     const struct js_disk_state disk = c->options.disk_state(c->options.meta_ctx);
     check_disk(c, disk);
-    bool troubled = c->api_loop->now < f->trouble_until || js_clocks_differ(c), starts = !has_compared(c);
+    bool troubled = c->api_loop->now < f->trouble_until || js_clocks_differ(c),
+         starts = !js_has_compared_streams(c);
     struct js_report *r = list_lags(c);
     r->flags |= (troubled ? REPORT_TROUBLE : 0) | (starts ? REPORT_ALL_LAG : 0) |
                 (disk.is_at_limit ? REPORT_AT_LIMIT : 0) |

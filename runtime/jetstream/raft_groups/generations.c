@@ -33,12 +33,6 @@ static bool generation_file_path(const struct js_cluster *c, char path[DISK_PATH
     return root_path(&(struct store_root){.dir = c->options.dir}, path, ROOT_STAGING "/" GENERATION_NAME);
 }
 
-static bool member_generations_file_path(const struct js_cluster *c, char path[DISK_PATH_MAX])
-{
-    return root_path(&(struct store_root){.dir = c->options.dir}, path, "%.*s/_js_/_meta_/generations",
-                     ROOT_TEXT(c->wires[c->api_loop->index].account->name));
-}
-
 static struct storage_port *api_loop_storage_port(const struct js_cluster *c)
 {
     return c->options.ports[c->api_loop->index];
@@ -67,16 +61,13 @@ static uint64_t known_volume_generation(const struct js_cluster *c, raft_id serv
 static void save_member_generations(const struct js_cluster *c)
 {
     const struct js_generations *g = &c->generations;
-    char path[DISK_PATH_MAX];
     uint8_t file[RAFT_PEERS_MAX * RECORD_SIZE];
     for (size_t i = 0; i < g->count; i++) {
         memcpy(file + i * RECORD_SIZE, &g->records[i].server, sizeof(raft_id));
         memcpy(file + i * RECORD_SIZE + 8, &g->records[i].volume, sizeof(raft_id));
         put_u64(file + i * RECORD_SIZE + 16, g->records[i].generation / UPPER_STEP);
     }
-    int rc = member_generations_file_path(c, path)
-                 ? storage_put_later(api_loop_storage_port(c), path, slice_make(file, g->count * RECORD_SIZE))
-                 : -ENAMETOOLONG;
+    int rc = js_meta_file_save(c, "generations", slice_make(file, g->count * RECORD_SIZE));
     if (rc != 0)
         log_limited(c->options.log, LOG_WRN, "JetStream could not record the members' generations: %s",
                     store_rc_text(files_rc(rc)));
@@ -245,12 +236,13 @@ int js_generations_open(struct js_cluster *c)
     struct js_generations *g = &c->generations;
     struct disk *disk = c->options.env->disk;
     char path[DISK_PATH_MAX];
-    struct byte_buf own = {0}, records = {0};
+    SCOPED_BUF own = {0};
+    SCOPED_BUF records = {0};
     enum store_rc rc =
         generation_file_path(c, path) ? files_read(disk, path, OWN_SIZE, &own) : STORE_NOT_FOUND;
     if (rc == STORE_OK && own.len == OWN_SIZE && get_u64(own.ptr) == ~get_u64(own.ptr + 8))
         g->own = get_u64(own.ptr);
-    if (!files_trouble(rc) && member_generations_file_path(c, path))
+    if (!files_trouble(rc) && js_meta_file_path(c, "generations", path))
         rc = files_read(disk, path, (size_t)RAFT_PEERS_MAX * RECORD_SIZE, &records);
     for (; rc == STORE_OK && g->count < records.len / RECORD_SIZE; g->count++) {
         const uint8_t *at = records.ptr + g->count * RECORD_SIZE;
@@ -258,8 +250,6 @@ int js_generations_open(struct js_cluster *c)
             raft_id_of((const char *)at), raft_id_of((const char *)at + 8), get_u64(at + 16) * UPPER_STEP};
     }
     g->is_lasting = true;
-    buf_free(&own);
-    buf_free(&records);
     return files_trouble(rc) ? files_errno(rc) : 0;
 }
 

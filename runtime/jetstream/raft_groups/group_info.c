@@ -33,9 +33,8 @@ static bool find_status(const struct raft *r, raft_id id, struct raft_peer_statu
 
 bool js_group_has_live_leader(const struct raft_group *g)
 {
-    struct raft_status s;
     struct raft_peer_status p;
-    js_group_status(g, &s);
+    const struct raft_status s = js_group_state(g);
     for (size_t i = 0; s.role != RAFT_LEADER && raft_peer_at(raft_node_raft(raft_group_node(g)), i, &p);
          i++) {
         if (p.id == s.leader && p.last_heard > 0)
@@ -87,9 +86,8 @@ void js_group_log_waiting(const struct js_cluster *c, const struct raft_group *g
 const char *js_group_health_error(const struct js_cluster *c, const struct raft_group *g,
                                   char text[JS_HEALTH_TEXT])
 {
-    struct raft_status s;
     struct raft_peer_status leader;
-    js_group_status(g, &s);
+    const struct raft_status s = js_group_state(g);
     if (s.role == RAFT_CLOSED)
         return "node write error";
     if (s.leading)
@@ -153,8 +151,7 @@ static void put(struct codec_json_writer *w, const struct replica *r)
 size_t js_group_put_replicas(const struct js_cluster *c, const struct raft_group *g, bool all,
                              struct codec_json_writer *w)
 {
-    struct raft_status s;
-    js_group_status(g, &s);
+    const struct raft_status s = js_group_state(g);
     struct replica *list = must_calloc(s.peers.count, sizeof *list);
     struct replica **order = must_calloc(s.peers.count, sizeof(struct replica *));
     size_t count = 0;
@@ -238,8 +235,7 @@ void js_group_put(const struct js_cluster *c, const struct raft_group *g, struct
 {
     static const char *const queues[] = {"ipq_proposal_len", "ipq_entry_len", "ipq_resp_len",
                                          "ipq_apply_len"};
-    struct raft_status s;
-    js_group_status(g, &s);
+    const struct raft_status s = js_group_state(g);
     codec_json_object(w);
     put_id(w, "id", c->self);
     codec_json_put_string(w, "state", slice_str(raft_role_name(s.role)));
@@ -282,9 +278,8 @@ unsigned js_cluster_groups(const struct js_cluster *c)
 
 bool js_cluster_quorum_is_online(const struct js_cluster *c, const struct raft_group *g)
 {
-    struct raft_status s;
     uint32_t online = 0;
-    js_group_status(g, &s);
+    const struct raft_status s = js_group_state(g);
     for (size_t i = 0; i < s.peers.count; i++) {
         const struct js_peer *p = js_peers_find(js_cluster_peers(c), s.peers.ids[i]);
         online += s.peers.ids[i] == js_cluster_self(c) || (p != NULL && p->online);

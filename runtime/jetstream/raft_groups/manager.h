@@ -84,10 +84,9 @@ static inline bool js_group_has_member(const struct raft_status *s, raft_id id)
 /* [shard] Returns true if another server is known to lead the group. Returns false for NULL. */
 static inline bool js_group_is_led_elsewhere(const struct raft_group *g)
 {
-    struct raft_status s;
     if (g == NULL)
         return false;
-    js_group_status(g, &s);
+    const struct raft_status s = js_group_state(g);
     return s.leader != 0 && s.role != RAFT_LEADER;
 }
 /* [shard] Returns true if another server leads the group and has sent something recently, so that it can

@@ -361,6 +361,9 @@ struct js_volumes {
 };
 /* Reads the recorded volumes of the members. Returns 0 or -errno. */
 int js_volumes_open(struct js_cluster *);
+/* Returns whether the stored streams have been compared with the assignments. Until then the server does not
+ * know which replicas it has to open. */
+bool js_has_compared_streams(const struct js_cluster *);
 /* Writes the part of a hello that follows its members, and returns its size. */
 size_t js_volumes_write(const struct js_cluster *, const raft_id *members, size_t count, uint8_t *out);
 /* Reads the part of a hello that follows its members, which may be empty. `own_place` is this server's
@@ -404,6 +407,11 @@ bool js_generations_merge_hello(struct js_cluster *, raft_id sender, slice membe
 void js_generations_tick(struct js_cluster *);
 
 /* ---- list_file.c: a list and a number in the meta group's directory; all on the API loop ---- */
+
+/* Writes the path of a file in the meta group's directory. Returns false if it is too long. */
+bool js_meta_file_path(const struct js_cluster *, const char *name, char path[DISK_PATH_MAX]);
+/* Replaces such a file in the background. Returns 0 or -errno. */
+int js_meta_file_save(const struct js_cluster *, const char *name, slice bytes);
 
 struct js_list_file {
     const char *name, *contents; /* The file's name, and a description of its contents for log messages. */

@@ -65,23 +65,13 @@ static uint64_t get_meeting_field(slice list, raft_id server, size_t field)
     return 0;
 }
 
-static bool is_among(const struct raft_peers *peers, raft_id server)
-{
-    for (uint32_t i = 0; i < peers->count; i++) {
-        if (peers->ids[i] == server)
-            return true;
-    }
-    return false;
-}
-
 /* Stores a member's latest meeting, and drops the meetings of removed members. */
-static void update_meeting_list(struct js_meetings *m, const struct raft_peers *members,
-                                const uint8_t *meeting)
+static void update_meeting_list(struct js_meetings *m, const struct raft_status *s, const uint8_t *meeting)
 {
     size_t len = 0;
     for (size_t at = 0; at < m->len; at += JS_MEETING_SIZE) {
         const raft_id server = raft_id_of((const char *)m->list + at + SERVER);
-        if (server == raft_id_of((const char *)meeting + SERVER) || !is_among(members, server))
+        if (server == raft_id_of((const char *)meeting + SERVER) || !js_group_has_member(s, server))
             continue;
         memmove(m->list + len, m->list + at, JS_MEETING_SIZE);
         len += JS_MEETING_SIZE;
@@ -144,7 +134,7 @@ static bool record_own_meeting(struct js_cluster *c, const struct raft_status *s
     memcpy(meeting + SERVER, &c->self, sizeof c->self);
     put_u64(meeting + MARK, ((get_meeting_field(known_meetings(c), c->self, MARK) >> 32) + 1) << 32 | random);
     put_u64(meeting + REACHED, a.reached);
-    update_meeting_list(m, &s->peers, meeting);
+    update_meeting_list(m, s, meeting);
     m->claim = a.clock;
     m->has_met = true;
     m->was_claimed = false;
@@ -219,9 +209,9 @@ bool js_meetings_merge_hello(struct js_cluster *c, slice part)
         if (server == c->self ||
             get_u64(meeting + MARK) <= get_meeting_field(known_meetings(c), server, MARK) ||
             is_term_gap_from_restart(js_restarts_newest_term(c), get_u64(meeting + REACHED)) ||
-            !is_among(&s.peers, server))
+            !js_group_has_member(&s, server))
             continue;
-        update_meeting_list(&c->meetings, &s.peers, meeting);
+        update_meeting_list(&c->meetings, &s, meeting);
         changed = true;
     }
     const bool has_met = record_own_meeting(c, &s);

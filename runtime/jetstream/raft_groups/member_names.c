@@ -5,13 +5,6 @@
 #include "jetstream/raft_groups/manager_private.h"
 
 #include "jetstream/directory/root.h"
-#include "store/storage_edit.h"
-
-static bool path_of(const struct js_cluster *c, char path[DISK_PATH_MAX])
-{
-    return root_path(&(struct store_root){.dir = c->options.dir}, path, "%.*s/_js_/_meta_/names",
-                     ROOT_TEXT(c->wires[c->api_loop->index].account->name));
-}
 
 /* Returns the line that begins at `at`, without its end. */
 static slice line_at(const struct js_member_names *n, size_t at)
@@ -46,14 +39,11 @@ static void append(struct js_member_names *n, slice name)
 
 void js_member_names_add(struct js_cluster *c, const struct js_peer *p)
 {
-    char path[DISK_PATH_MAX];
     if (!c->names.is_open || !p->jetstream || p->name.len == 0 || p->name.len > JS_NAME_MAX ||
         js_cluster_former_name(c, p->id).len > 0)
         return;
     append(&c->names, p->name);
-    int rc = path_of(c, path) ? storage_put_later(c->options.ports[c->api_loop->index], path,
-                                                  slice_make(c->names.text, c->names.len))
-                              : -ENAMETOOLONG;
+    int rc = js_meta_file_save(c, "names", slice_make(c->names.text, c->names.len));
     if (rc != 0)
         log_limited(c->options.log, LOG_WRN, "JetStream could not record the members' names: %s",
                     store_rc_text(files_rc(rc)));
@@ -66,8 +56,9 @@ void js_member_names_open(struct js_cluster *c)
     char path[DISK_PATH_MAX];
     SCOPED_BUF file = {0};
     n->len = 0;
-    if (path_of(c, path) && files_read(c->options.env->disk, path, sizeof n->text, &file) == STORE_OK &&
-        file.len > 0 && file.ptr[file.len - 1] == '\n') {
+    if (js_meta_file_path(c, "names", path) &&
+        files_read(c->options.env->disk, path, sizeof n->text, &file) == STORE_OK && file.len > 0 &&
+        file.ptr[file.len - 1] == '\n') {
         memcpy(n->text, file.ptr, file.len);
         n->len = file.len;
     }

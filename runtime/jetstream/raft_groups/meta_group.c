@@ -31,7 +31,7 @@ static void advise_elected(const struct js_cluster *c)
 {
     const slice subject = SLICE_LIT("$JS.EVENT.ADVISORY.DOMAIN.LEADER_ELECTED");
     const struct js_wire *w = &c->wires[c->api_loop->index];
-    struct codec_out out = js_out();
+    SCOPED_OUT out = js_out();
     struct codec_json_writer j = codec_json_writer_on(&out);
     char id[9];
     if (!event_is_wanted(w->delivery, w->account, subject))
@@ -47,7 +47,6 @@ static void advise_elected(const struct js_cluster *c)
         codec_json_put_string(&j, "domain", c->options.domain);
     codec_json_object_end(&j);
     event_send(w->delivery, w->account, subject, &out);
-    free(out.ptr);
 }
 
 static void log_leader(const struct js_cluster *c, raft_id leader)
@@ -69,10 +68,9 @@ static void log_leader(const struct js_cluster *c, raft_id leader)
  * have no JetStream. */
 static void check_size(struct js_cluster *c)
 {
-    struct raft_status s;
     const struct js_peers *all = js_cluster_peers(c);
     size_t online = 0, with = 0;
-    js_group_status(c->meta.group, &s);
+    const struct raft_status s = js_group_state(c->meta.group);
     for (size_t i = 0; i < all->count; i++) {
         online += all->list[i].online;
         with += all->list[i].online && all->list[i].jetstream;
@@ -86,8 +84,7 @@ static void check_size(struct js_cluster *c)
 static void report_leader(struct js_cluster *c)
 {
     struct js_meta_group *m = &c->meta;
-    struct raft_status s;
-    js_group_status(m->group, &s);
+    const struct raft_status s = js_group_state(m->group);
     if (m->led && s.leading == m->leads && s.leader == m->leader)
         return;
     if (s.leader == c->self && !s.leading)
@@ -217,8 +214,7 @@ static void campaign_within(struct js_cluster *c, int64_t least, int64_t most)
 static void campaign(void *ctx)
 {
     struct js_cluster *c = ctx;
-    struct raft_status s;
-    js_group_status(c->meta.group, &s);
+    const struct raft_status s = js_group_state(c->meta.group);
     if (s.leader != 0 || s.had_leader || s.observer || c->meta.campaigns++ == CAMPAIGNS)
         return;
     js_group_notify(c->meta.group, (struct raft_event){.type = RAFT_EV_CAMPAIGN});
@@ -236,8 +232,7 @@ static void run_periodic_checks(void *ctx)
 {
     struct js_cluster *c = ctx;
     struct js_meta_group *m = &c->meta;
-    struct raft_status s;
-    js_group_status(m->group, &s);
+    const struct raft_status s = js_group_state(m->group);
     if (s.leader == 0 && !s.had_leader)
         lower_boot_size(c, &s);
     if (s.snapshot_index != m->saved) {
@@ -309,8 +304,7 @@ int js_meta_open(struct js_cluster *c, unsigned expected)
     int rc = js_cluster_open_group(c, c->api_loop->index, &config, &between, c, NULL, &m->group);
     if (rc != 0)
         return rc;
-    struct raft_status s;
-    js_group_status(m->group, &s);
+    const struct raft_status s = js_group_state(m->group);
     m->saved = s.snapshot_index;
     m->saved_at = STORE_TIME_NONE;
     net_arm(c->api_loop, &m->watch, c->api_loop->now + NS_PER_SECOND, run_periodic_checks, c);
@@ -352,10 +346,9 @@ static bool explain_founding(const struct js_cluster *c, const struct raft_statu
 
 const char *js_cluster_health_error(const struct js_cluster *c, char text[JS_HEALTH_TEXT])
 {
-    struct raft_status s;
     if (c->meta.group == NULL)
         return "JetStream meta layer is not running";
-    js_group_status(c->meta.group, &s);
+    const struct raft_status s = js_group_state(c->meta.group);
     if (s.role == RAFT_CLOSED)
         return "JetStream meta layer is not running";
     if (c->identity.kept_out)
@@ -410,9 +403,8 @@ bool js_cluster_leads(const struct js_cluster *c)
 
 void js_cluster_put_meta(const struct js_cluster *c, struct codec_json_writer *w)
 {
-    struct raft_status s;
     char id[9];
-    js_group_status(c->meta.group, &s);
+    const struct raft_status s = js_group_state(c->meta.group);
     const struct js_peer *leader = js_peers_find(js_cluster_peers(c), s.leader);
     codec_json_put_string(w, "name", c->options.cluster);
     if (leader != NULL) {

@@ -31,9 +31,8 @@ static bool confirms(const struct js_peer *p, int64_t own)
 
 bool js_cluster_quorum_agrees_on_time(const struct js_cluster *c, const struct raft_group *g, int64_t offset)
 {
-    struct raft_status s;
     uint32_t agreeing = 0;
-    js_group_status(g, &s);
+    const struct raft_status s = js_group_state(g);
     for (size_t i = 0; i < s.peers.count; i++) {
         const struct js_peer *p = js_peers_find(js_cluster_peers(c), s.peers.ids[i]);
         agreeing += s.peers.ids[i] == c->self || confirms(p, offset);

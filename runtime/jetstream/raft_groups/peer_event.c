@@ -9,7 +9,7 @@
 
 #define ROW(T, member, key, type) CODEC_JSON_FIELD(T, member, key, type, 0)
 
-enum { FLAG_JETSTREAM = 1, FLAG_BINARY_SNAPSHOTS = 2, FLAG_ACCOUNT_NRG = 4 };
+enum { FLAG_JETSTREAM = 1, FLAG_ACCOUNT_NRG = 4 };
 
 static const struct codec_json_field server_rows[] = {
     ROW(struct event_server, name, "name", CODEC_JSON_T_STRING),
@@ -139,7 +139,6 @@ void peer_event_to_peer(const struct peer_event *p, int64_t now, struct js_peer 
         .lame_duck = (s->flags & JS_PEER_LAME_DUCK) != 0,
         .jetstream = s->jetstream || (s->flags & FLAG_JETSTREAM) != 0,
         .selectable = told,
-        .binary_snapshots = (s->flags & FLAG_BINARY_SNAPSHOTS) != 0,
         .account_nrg = (s->flags & FLAG_ACCOUNT_NRG) != 0,
         .has_tier = (s->flags & JS_PEER_TIER) != 0,
         .is_midge = (s->flags & JS_PEER_MIDGE) == JS_PEER_MIDGE,
@@ -154,6 +153,5 @@ void peer_event_to_peer(const struct peer_event *p, int64_t now, struct js_peer 
         .reserved_storage = js->stats.reserved_storage,
         .ha_assets = js->stats.ha_assets,
         .max_ha_assets = js->limits.max_ha_assets,
-        .api_level = (unsigned)js->stats.api.level,
     };
 }

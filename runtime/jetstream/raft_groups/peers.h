@@ -44,7 +44,7 @@ struct js_peer {
     bool evacuated;
     bool jetstream;  /* The server runs JetStream. */
     bool selectable; /* The server has reported its JetStream limits, so streams may be placed on it. */
-    bool binary_snapshots, account_nrg;
+    bool account_nrg;
     /* The server announces JS_PEER_MIDGE. Any other server is treated as a Go server, which lacks ordering by
      * key, dead letters, backoff, MQTT queues, handovers, erase reports, and meta entries above
      * META_ENTRY_OLDER_MAX. */
@@ -62,7 +62,6 @@ struct js_peer {
     int64_t reported_at; /* The time at which the usage was reported, on this server's monotonic clock. */
     uint64_t ha_assets;  /* streams and consumers with more than one replica */
     int64_t max_ha_assets;
-    unsigned api_level;
     const struct js_report *report; /* NULL while it reports nothing; see fitness.h */
 };
 

@@ -52,8 +52,7 @@ uint64_t js_traffic_stream(const struct js_wire *w, const struct raft_group *g)
 static bool all_support_account_traffic(const struct js_cluster *c, const struct raft_group *g)
 {
     const struct js_peers *known = js_cluster_peers(c);
-    struct raft_status s;
-    js_group_status(g, &s);
+    const struct raft_status s = js_group_state(g);
     for (uint32_t i = 0; i < s.peers.count; i++) {
         const struct js_peer *p = js_peers_find(known, s.peers.ids[i]);
         if (p != NULL && !p->account_nrg)

@@ -7,13 +7,6 @@
 #include "jetstream/raft_groups/manager_private.h"
 
 #include "jetstream/directory/root.h"
-#include "store/storage_edit.h"
-
-static bool path_of(const struct js_cluster *c, char path[DISK_PATH_MAX])
-{
-    return root_path(&(struct store_root){.dir = c->options.dir}, path, "%.*s/_js_/_meta_/volumes",
-                     ROOT_TEXT(c->wires[c->api_loop->index].account->name));
-}
 
 /* Returns the index of the server's record, or the number of records. */
 static size_t find(const struct js_volumes *v, raft_id server)
@@ -37,8 +30,9 @@ int js_volumes_open(struct js_cluster *c)
     struct js_volumes *v = &c->volumes;
     char path[DISK_PATH_MAX];
     SCOPED_BUF file = {0};
-    enum store_rc rc =
-        path_of(c, path) ? files_read(c->options.env->disk, path, sizeof v->records, &file) : STORE_NOT_FOUND;
+    enum store_rc rc = js_meta_file_path(c, "volumes", path)
+                           ? files_read(c->options.env->disk, path, sizeof v->records, &file)
+                           : STORE_NOT_FOUND;
     if (rc == STORE_OK && file.len > 0) {
         memcpy(v->records, file.ptr, file.len);
         v->count = file.len / sizeof v->records[0];
@@ -51,7 +45,6 @@ int js_volumes_open(struct js_cluster *c)
 static void record(struct js_cluster *c, const struct raft_status *s, struct js_volume_record r)
 {
     struct js_volumes *v = &c->volumes;
-    char path[DISK_PATH_MAX];
     for (size_t i = v->count; i-- > 0;) {
         if (v->records[i].server == r.server || !js_group_has_member(s, v->records[i].server))
             v->records[i] = v->records[--v->count];
@@ -59,15 +52,13 @@ static void record(struct js_cluster *c, const struct raft_status *s, struct js_
     v->count -= v->count == RAFT_PEERS_MAX;
     v->records[v->count++] = r;
     call_knows_volume_callback(c, r.volume);
-    int rc = path_of(c, path) ? storage_put_later(c->options.ports[c->api_loop->index], path,
-                                                  slice_make(v->records, v->count * sizeof r))
-                              : -ENAMETOOLONG;
+    int rc = js_meta_file_save(c, "volumes", slice_make(v->records, v->count * sizeof r));
     if (rc != 0)
         log_limited(c->options.log, LOG_WRN, "JetStream could not record the members' volumes: %s",
                     store_rc_text(files_rc(rc)));
 }
 
-static bool has_compared(const struct js_cluster *c)
+bool js_has_compared_streams(const struct js_cluster *c)
 {
     const struct js_meta_upper *upper = c->options.meta;
     return upper == NULL || upper->has_compared == NULL || upper->has_compared(c->options.meta_ctx);
@@ -83,7 +74,7 @@ size_t js_volumes_write(const struct js_cluster *c, const raft_id *members, size
 {
     const struct js_volumes *v = &c->volumes;
     memcpy(out, &c->options.volume, sizeof(raft_id));
-    out[sizeof(raft_id)] = has_compared(c);
+    out[sizeof(raft_id)] = js_has_compared_streams(c);
     for (size_t i = 0; i < count; i++) {
         size_t at = find(v, members[i]);
         raft_id volume = at < v->count ? v->records[at].volume : 0;
@@ -133,9 +124,9 @@ bool js_volumes_read(struct js_cluster *c, raft_id sender, slice part, size_t ow
     if (own == 0 || own_place == SIZE_MAX || part.len < JS_VOLUMES_SIZE(own_place + 1))
         return false;
     raft_id recorded = raft_id_of((const char *)part.ptr + JS_VOLUMES_SIZE(own_place));
-    if (recorded != 0 && recorded != own && !has_compared(c))
+    if (recorded != 0 && recorded != own && !js_has_compared_streams(c))
         note_replaced(c, recorded);
-    if (recorded == own || (recorded != 0 && !has_compared(c)) || c->api_loop->now < v->state_at)
+    if (recorded == own || (recorded != 0 && !js_has_compared_streams(c)) || c->api_loop->now < v->state_at)
         return false;
     v->state_at = c->api_loop->now + RAFT_BEAT;
     return true;

@@ -87,8 +87,7 @@ static void add_peer_to_view(struct converging *g, const struct raft_status *s,
                                  .silent = p->last_heard > 0 ? now - p->last_heard : INT64_MAX,
                                  .lag = p->lag};
     to->live = to->silent <= RAFT_LIVE;
-    for (uint32_t i = 0; i < s->peers.count; i++)
-        to->member |= s->peers.ids[i] == p->id;
+    to->member |= js_group_has_member(s, p->id);
     raft_id_text(p->id, to->id);
     if (g->consumer.len == 0)
         to->fetching = replica_lag(g->stream->replica, slice_make(to->id, 8)) > 0;

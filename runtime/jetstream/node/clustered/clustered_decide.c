@@ -33,7 +33,7 @@ static bool propose_restore(struct js_clustered *c, const struct js_task *t, con
     js_sizes_note(c, js_stream_key(t->account, t->stream_config.name), t->restore.bytes);
     if (!meta_lead_create_stream(c->lead, ask, &t->stream_config, SLICE_LIT(CLUSTERED_NO_STATE), f))
         return false;
-    struct catalog_stream *reserved = js_node_listed(c->node, t->account, t->stream_config.name);
+    struct catalog_stream *reserved = catalog_find_stream(c->node->meta, t->account, t->stream_config.name);
     if (reserved != NULL)
         reserved->hidden = false;
     return true;
@@ -155,7 +155,7 @@ static void propose_change(struct js_clustered *c, struct js_task *t)
                                js_node_wall(c->node),
                                t->kind == JS_STREAM_RESTORE ? t->restore.cluster : SLICE_EMPTY,
                                c->api->may_wait_for_room};
-    struct codec_out subject = js_out();
+    SCOPED_OUT subject = js_out();
     bool removes = t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE;
     bool creates = t->kind == JS_STREAM_CREATE || t->kind == JS_CONSUMER_CREATE;
     if (c->lead == NULL || (t->client.len > 0 && !client_info_parse(t->client, &client, room))) {
@@ -174,7 +174,6 @@ static void propose_change(struct js_clustered *c, struct js_task *t)
         rewrite_for_account(t, &client, &ask, &subject);
     bool ok =
         js_adopt_may_delete_consumer(c, t, &why) && js_holder_allows(c, t, &why) && decide(c, t, &ask, &why);
-    free(subject.ptr);
     /* The API has already removed the asset from the catalog, which must be restored. */
     if (removes && (why.error == JS_ERR_INSUFFICIENT_RESOURCES || why.error == JS_ERR_CLUSTER_NOT_AVAIL))
         js_clustered_rebuild_view(c, js_clustered_table(c));

@@ -246,10 +246,9 @@ void js_clustered_on_query(struct js_clustered *c, const struct internal_msg *l,
 {
     JS_ASSERT_API_LOOP(c->node);
     slice part[3] = {SLICE_EMPTY, SLICE_EMPTY, SLICE_EMPTY};
-    struct codec_out room = js_out();
+    SCOPED_OUT room = js_out();
     if (l->reply.len == 0 || !split(l->subject, consumer, part))
         return;
     part[0] = accounts_name_in_subject(accounts_now(c->node->options.accounts), part[0], &room);
     serve_query(c, l, consumer, part);
-    free(room.ptr);
 }

@@ -51,7 +51,7 @@ static bool is_requested(const struct meta_change *m)
 static bool start_restore(struct js_clustered *c, const struct meta_change *change)
 {
     const struct stream_assignment *s = change->stream;
-    struct catalog_stream *m = js_node_listed(c->node, change->account, s->config.name);
+    struct catalog_stream *m = catalog_find_stream(c->node->meta, change->account, s->config.name);
     struct js_waiter *w = c->failed ? NULL : js_clustered_client(c, change, JS_STREAM_RESTORE);
     if (w == NULL)
         return false;
@@ -235,7 +235,7 @@ static bool make_room_for_consumer(struct js_clustered *c, const struct meta_cha
     if (m->consumer == NULL || m->old_consumer != NULL || m->effect == META_REMOVED ||
         js_node_hosted(c->node, m->account, stream) == NULL)
         return true;
-    const struct catalog_stream *s = js_node_listed(c->node, m->account, stream);
+    const struct catalog_stream *s = catalog_find_stream(c->node->meta, m->account, stream);
     struct catalog_consumer *surplus = s == NULL ? NULL : catalog_find_consumer_over_limit(s);
     if (surplus == NULL)
         return true;

@@ -220,14 +220,13 @@ static bool rescue(struct js_clustered *c, const struct internal_msg *l, struct 
 {
     struct raft_group *g = js_cluster_meta(c->node->cluster);
     struct rescue_body b = {.quorum_needed = 0};
-    struct raft_status s;
     if (js_api_level_too_high(l->hdr))
         return js_fail(why, JS_ERR_REQUIRED_API_LEVEL);
     if (js_body_is_empty(l->data))
         return js_fail(why, JS_ERR_BAD_REQUEST);
     if (!js_document_read(&rescue_table, &b, l->data, true, why))
         return false;
-    js_group_status(g, &s);
+    const struct raft_status s = js_group_state(g);
     uint64_t quorum = b.quorum_needed > 0 ? (uint64_t)b.quorum_needed : 0;
     js_document_free(&rescue_table, &b);
     enum raft_rc rc = js_group_event(g, (struct raft_event){.type = RAFT_EV_RESCUE, .index = quorum});

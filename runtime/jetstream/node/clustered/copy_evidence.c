@@ -12,11 +12,6 @@
 
 #include <errno.h>
 
-static enum copy_fact fact_of(bool holds)
-{
-    return holds ? COPY_YES : COPY_NO;
-}
-
 /* ---- the disk ---- */
 
 /* If the directory's own inode cannot be read, the function looks for the name in the parent's listing. */
@@ -272,7 +267,7 @@ static enum copy_fact stored_consumers_differ(const struct js_clustered *c, cons
             found = consumer_config_rules_digest(&k->config) != consumer_config_rules_digest(&f->config);
     }
     stored_free_consumers(all);
-    return !found && unreadable ? COPY_UNKNOWN : fact_of(found);
+    return found ? COPY_YES : unreadable ? COPY_UNKNOWN : COPY_NO;
 }
 
 /* Returns whether the stored stream or its consumers differ from their assignments. Two more cases give

@@ -96,16 +96,11 @@ static void on_backup_readable(void *ctx)
     hosted_stream_wake(ctx);
 }
 
-static void log_line(void *ctx, int level, const char *line)
-{
-    hosted_log_line(ctx, SLICE_EMPTY, level, line);
-}
-
 static enum store_rc open_source(struct hosted_stream *h, const struct stream_config *c, struct store **out)
 {
     const struct js_node_options *node = &h->shard->node->options;
     struct file_store_options o = {.host = &h->shard->host,
-                                   .hooks = {.ctx = h, .ready = on_backup_readable, .log = log_line},
+                                   .hooks = {.ctx = h, .ready = on_backup_readable, .log = hosted_log_hook},
                                    .loop = h->shard->loop->el,
                                    .dir = h->restored,
                                    .name = slice_str(h->name),

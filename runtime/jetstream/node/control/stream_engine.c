@@ -65,11 +65,6 @@ static void on_upkeep(void *ctx)
     js_shard_queue_upkeep(h->shard, h);
 }
 
-static void log_line(void *ctx, int level, const char *line)
-{
-    hosted_log_line(ctx, SLICE_EMPTY, level, line);
-}
-
 static void queue_turn(void *ctx)
 {
     hosted_stream_wake(ctx);
@@ -162,7 +157,7 @@ struct stream *hosted_engine_new(struct hosted_stream *h, const struct stream_co
                                         .offer = offer_message,
                                         .republish = send_republished,
                                         .batch_abandoned = on_batch_abandoned,
-                                        .log = log_line,
+                                        .log = hosted_log_hook,
                                         .wake_at = wake_at,
                                         .upkeep = on_upkeep,
                                         .may_expire = may_expire,

@@ -102,7 +102,7 @@ struct file_store_options hosted_store_options(const struct hosted_stream *h, co
 static enum store_rc open_files(struct hosted_stream *h, const struct stream_config *c, int64_t created,
                                 struct store **store)
 {
-    struct codec_out meta = js_out();
+    SCOPED_OUT meta = js_out();
     const struct store_hooks hooks = stream_store_hooks(h->engine);
     enum store_rc rc = hosted_stream_take_store(h, &hooks, store);
     if (*store != NULL || rc != STORE_OK)
@@ -111,9 +111,7 @@ static enum store_rc open_files(struct hosted_stream *h, const struct stream_con
     o.host = &h->shard->host;
     o.hooks = hooks;
     o.loop = h->shard->loop->el;
-    rc = codec_out_ok(&meta) ? file_store_open(&o, store) : STORE_NO_MEMORY;
-    free(meta.ptr);
-    return rc;
+    return codec_out_ok(&meta) ? file_store_open(&o, store) : STORE_NO_MEMORY;
 }
 
 static enum store_rc open_memory(struct hosted_stream *h, const struct stream_config *c, struct store **store)

@@ -217,8 +217,7 @@ static enum handover_verdict hand_over_traced(struct handover *handover, const s
     codec_headers_set_unchecked(&hdr, l->hdr, SLICE_LIT(MSG_TRACE_DEST), SLICE_LIT(MSG_TRACE_DISABLED));
     if (codec_out_ok(&hdr))
         copy.hdr = codec_out_slice(&hdr);
-    enum handover_verdict verdict = handover_take(handover, &copy);
-    return verdict;
+    return handover_take(handover, &copy);
 }
 
 /* Offers a message to an active handover, and returns the handover's verdict. A trace-only message is always

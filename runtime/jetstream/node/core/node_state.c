@@ -19,12 +19,6 @@ struct hosted_stream *js_node_hosted(const struct js_node *n, slice account, sli
     return a == NULL ? NULL : names_get(&a->streams, stream);
 }
 
-struct catalog_stream *js_node_listed(const struct js_node *n, slice account, slice stream)
-{
-    const struct catalog_account *a = catalog_find_account(n->meta, account);
-    return a == NULL ? NULL : catalog_stream(a, stream);
-}
-
 struct account *js_node_system(const struct js_node *n)
 {
     return accounts_system(accounts_now(n->options.accounts));

@@ -144,7 +144,6 @@ struct js_shard *js_node_next_shard(struct js_node *);
 /* These look up a stream by name: among the streams that this server hosts, and in its catalog. They return
  * NULL if there is none. */
 struct hosted_stream *js_node_hosted(const struct js_node *, slice account, slice stream);
-struct catalog_stream *js_node_listed(const struct js_node *, slice account, slice stream);
 /* [any] Returns the system account of the current table of accounts, or NULL. */
 struct account *js_node_system(const struct js_node *);
 /* Returns the running restore of that stream, or NULL. */

@@ -176,14 +176,8 @@ void js_unsubscribe(struct internal_sub *box, struct account *a, struct sub **su
     }
 }
 
-struct sub *js_subscribe_service(struct js_shard *s, struct account *a, struct delivery_service *service,
-                                 slice subject)
-{
-    return js_subscribe_service_in(s, a, service, subject, SLICE_EMPTY);
-}
-
-struct sub *js_subscribe_service_in(struct js_shard *s, struct account *a,
-                                    const struct delivery_service *service, slice subject, slice queue)
+struct sub *js_subscribe_service(struct js_shard *s, struct account *a,
+                                 const struct delivery_service *service, slice subject, slice queue)
 {
     JS_ASSERT_OWNER(s);
     struct sub *sub = sub_new(subject, queue, SLICE_EMPTY, (struct sub_target *)(uintptr_t)service);

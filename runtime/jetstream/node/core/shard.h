@@ -165,12 +165,10 @@ __attribute__((format(printf, 5, 6))) bool js_subscribe(struct internal_sub *, s
                                                         struct sub **sub, uint32_t tag, const char *fmt, ...);
 /* Ends those of the `count` subscriptions that are not NULL, and sets them to NULL. */
 void js_unsubscribe(struct internal_sub *, struct account *, struct sub **subs, size_t count);
-/* Subscribes a service, which runs on the publisher's loop. Returns NULL if a subject is invalid. */
-struct sub *js_subscribe_service(struct js_shard *, struct account *, struct delivery_service *,
-                                 slice subject);
-/* Works like js_subscribe_service, in a queue group. */
-struct sub *js_subscribe_service_in(struct js_shard *, struct account *, const struct delivery_service *,
-                                    slice subject, slice queue);
+/* Subscribes a service, which runs on the publisher's loop. `queue` may be empty. Returns NULL if a subject
+ * is invalid. */
+struct sub *js_subscribe_service(struct js_shard *, struct account *, const struct delivery_service *,
+                                 slice subject, slice queue);
 /* Returns a subscription that is in no sublist. A service delivers a message to it in order to put that
  * message into the internal_sub's mailbox. */
 struct sub *js_enqueue_sub_new(struct internal_sub *);

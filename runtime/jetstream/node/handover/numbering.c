@@ -36,7 +36,7 @@ void handover_update_request_numbering(struct handover *h, struct internal_sub *
     struct sub **subs = must_calloc(count, sizeof(struct sub *));
     h->numbered = (struct handover_numbering){box, a, subs, count, 0};
     for (size_t i = 0; i < count; i++) {
-        subs[i] = js_subscribe_service_in(h->shard, a, &numbering, subjects[i], SLICE_LIT(PEERS_NUMBERED));
+        subs[i] = js_subscribe_service(h->shard, a, &numbering, subjects[i], SLICE_LIT(PEERS_NUMBERED));
         if (subs[i] != NULL)
             (void)internal_sub_follow(box, a, subs[i]);
     }

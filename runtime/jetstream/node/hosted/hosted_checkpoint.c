@@ -90,7 +90,7 @@ enum store_rc hosted_checkpoint_load(struct hosted_stream *h, struct store *stor
 static bool save(struct hosted_stream *h, enum checkpoint_file file)
 {
     char path[DISK_PATH_MAX];
-    struct byte_buf bytes = {0};
+    SCOPED_BUF bytes = {0};
     if (!files_path(path, h->dir, file_names[file]) ||
         !stream_checkpoint_write(h->engine, file, js_shard_now(h->shard), &bytes))
         return false;
@@ -104,7 +104,6 @@ static bool save(struct hosted_stream *h, enum checkpoint_file file)
     else if (file == CHECKPOINT_IDS)
         remove_file(h, file);
     h->checkpoint.due += (int64_t)(bytes.len / BYTES_PER_EXTRA_SECOND) * NS_PER_SECOND;
-    buf_free(&bytes);
     return true;
 }
 

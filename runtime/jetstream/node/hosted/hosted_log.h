@@ -24,4 +24,10 @@ static inline void hosted_log_line(const struct hosted_stream *h, slice consumer
     js_log_line(h->shard, level, hosted_names(h, consumer), line);
 }
 
+/* The `log` hook of an engine whose context is the hosted stream. */
+static inline void hosted_log_hook(void *stream, int level, const char *line)
+{
+    hosted_log_line(stream, SLICE_EMPTY, level, line);
+}
+
 #endif

@@ -69,11 +69,6 @@ static bool send_message(void *ctx, const struct stream_message *m)
     return js_shard_send(s->stream->shard, s->stream->account, &out) == DELIVERY_YES;
 }
 
-static void reserve_subscription_slot(struct hosted_source *s)
-{
-    ARRAY_MUST_RESERVE(s->subs, s->sub_cap, s->sub_count + 1, 4);
-}
-
 static void *subscribe(void *ctx, slice subject, uint32_t tag)
 {
     struct hosted_source *s = ctx;
@@ -81,7 +76,7 @@ static void *subscribe(void *ctx, slice subject, uint32_t tag)
     assert(targets_is_server_reply_subject(subject) ||
            config_has_effect(s->stream, EFFECT_DELIVER, subject) ||
            config_has_effect(s->stream, EFFECT_CAPTURE, subject));
-    reserve_subscription_slot(s);
+    ARRAY_MUST_RESERVE(s->subs, s->sub_cap, s->sub_count + 1, 4);
     struct sub *sub = internal_sub_subscribe(&s->box, a, subject, SLICE_EMPTY, tag);
     if (sub != NULL && !internal_sub_follow(&s->box, a, sub)) {
         internal_sub_unsubscribe(&s->box, a, sub);

@@ -152,7 +152,7 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
         slice subject = c->subjects.items[i];
         subs[i] = take_known(known, known_count, subject);
         if (subs[i] == NULL)
-            subs[i] = js_subscribe_service(h->shard, h->account, &h->ingest.service, subject);
+            subs[i] = js_subscribe_service(h->shard, h->account, &h->ingest.service, subject, SLICE_EMPTY);
         ok = ok && subs[i] != NULL && internal_sub_follow(&h->box, h->account, subs[i]);
     }
     for (size_t i = 0; i < known_count; i++)

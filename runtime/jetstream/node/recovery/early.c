@@ -89,21 +89,14 @@ static void end(struct js_account *a, slice name)
     net_post(e->start.goal.shard->loop, &e->end);
 }
 
-static bool same_subjects(const struct stream_config *a, const struct stream_config *b)
-{
-    bool same = a->subjects.count == b->subjects.count;
-    for (size_t i = 0; same && i < a->subjects.count; i++)
-        same = slice_eq(a->subjects.items[i], b->subjects.items[i]);
-    return same;
-}
-
 struct hosted_stream *js_early_take(struct js_account *a, const struct js_goal *g)
 {
     struct early_stream *e = names_get(&a->early, g->name);
     if (e == NULL)
         return NULL;
     if (e->taken || g->replica != NULL || g->created != e->start.goal.created ||
-        !same_subjects(&e->start.config, g->config)) {
+        !js_lists_equal(e->start.config.subjects.items, e->start.config.subjects.count,
+                        g->config->subjects.items, g->config->subjects.count)) {
         end(a, g->name);
         return NULL;
     }

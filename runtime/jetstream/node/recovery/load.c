@@ -556,7 +556,7 @@ bool js_load_again(struct js_account *a, slice stream)
     if (a->state != JS_ACCOUNT_ON || (h != NULL && (h->control->latest != NULL || n->opening > 0)) ||
         js_restore_is_running(n, a->account->name, stream))
         return false; /* A reload or a client may be opening it, or another stream of its name. */
-    struct catalog_stream *listed = js_node_listed(n, a->account->name, stream);
+    struct catalog_stream *listed = catalog_find_stream(n->meta, a->account->name, stream);
     if (listed != NULL)
         catalog_stream_drop(listed);
     snprintf(name, sizeof name, "%.*s", ROOT_TEXT(stream));
@@ -593,7 +593,7 @@ bool js_load_for_create(struct js_account *a, slice stream, struct found_consume
 {
     JS_ASSERT_API_LOOP(a->node);
     char dir[DISK_PATH_MAX];
-    struct catalog_stream *m = js_node_listed(a->node, a->account->name, stream);
+    struct catalog_stream *m = catalog_find_stream(a->node->meta, a->account->name, stream);
     if (!js_load_has_failed(a, stream) || m == NULL || m->config.storage != STORE_FILE ||
         !stream_dir(a, find_unrecovered(a, stream)->name, dir))
         return true;

@@ -36,7 +36,7 @@ static void release_backlog(struct hosted_stream *h, const struct js_args *)
 static bool remove_again(const struct js_retry *r, bool unopened)
 {
     struct js_node *n = r->account->node;
-    const struct catalog_stream *s = js_node_listed(n, r->name.account, r->name.stream);
+    const struct catalog_stream *s = catalog_find_stream(n->meta, r->name.account, r->name.stream);
     bool of_consumer = r->name.consumer.len > 0;
     if (r->account->state != JS_ACCOUNT_ON || (of_consumer && (s == NULL || s->serial != r->serial)))
         return true;
@@ -139,7 +139,7 @@ void js_retry_load(struct js_account *a, slice stream)
 void js_retry_removal(const struct js_goal *g)
 {
     struct js_account *a = g->account;
-    const struct catalog_stream *s = js_node_listed(a->node, a->account->name, g->name);
+    const struct catalog_stream *s = catalog_find_stream(a->node->meta, a->account->name, g->name);
     bool has_stream =
         s != NULL && names_get(&a->streams, g->name) == g->stream && !g->stream->control->ending;
     struct js_retry *r = g->consumer.len == 0 || has_stream ? add(a, g->name, g->consumer) : NULL;

@@ -199,9 +199,7 @@ static void follow_members(struct replica *r)
     if (!r->regrouped || !stream_ready(r->member.stream->engine))
         return;
     r->regrouped = false;
-    bool is_member = false;
-    for (uint32_t i = 0; i < s.peers.count; i++)
-        is_member |= s.peers.ids[i] == js_cluster_self(r->member.node->cluster);
+    bool is_member = js_group_has_member(&s, js_cluster_self(r->member.node->cluster));
     /* A replica that was removed from the group is about to close. */
     hosted_stream_withdraw_gets(r->member.stream, !is_member && s.leader != 0);
     stream_log_may_end(r->member.stream->engine, s.peers.count == 1);

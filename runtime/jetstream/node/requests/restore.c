@@ -372,7 +372,7 @@ static void check_settings(struct js_restore *r, const struct found_consumer *co
 static void open_stream(struct js_restore *r)
 {
     slice account = r->account->account->name;
-    struct catalog_stream *m = js_node_listed(r->node, account, slice_str(r->name));
+    struct catalog_stream *m = catalog_find_stream(r->node->meta, account, slice_str(r->name));
     if (m == NULL || !m->hidden) { /* the account was purged */
         struct js_failure why = {0};
         js_fail(&why, JS_ERR_STREAM_NOT_FOUND);

@@ -16,7 +16,8 @@ static bool creates(const struct js_task *t)
 
 uint64_t js_task_count_consumers(const struct js_node *n, const struct js_task *t)
 {
-    const struct catalog_stream *s = n->cluster == NULL ? NULL : js_node_listed(n, t->account, t->stream);
+    const struct catalog_stream *s =
+        n->cluster == NULL ? NULL : catalog_find_stream(n->meta, t->account, t->stream);
     uint64_t count = 0;
     for (size_t i = 0; s != NULL && i < s->consumers.count; i++) {
         const struct catalog_consumer *c = s->consumers.items[i].value;
@@ -35,7 +36,7 @@ static void forget_consumer_with_missing_dir(struct js_goal *g)
 {
     const struct js_node *n = g->account->node;
     const struct asset_name name = {g->account->account->name, g->name, g->consumer};
-    const struct catalog_stream *s = js_node_listed(n, name.account, name.stream);
+    const struct catalog_stream *s = catalog_find_stream(n->meta, name.account, name.stream);
     if (s == NULL || !known_consumers_is_dir_missing(&n->root, &name, s->created))
         return;
     enum store_rc rc = known_consumers_remove(&n->root, &name, s->created, true);
