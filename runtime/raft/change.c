@@ -184,15 +184,6 @@ void raft_learner_ends(struct raft *r)
 
 /* ---- around it ---- */
 
-static bool named(const struct raft_peers *list, raft_id id)
-{
-    for (uint32_t i = 0; i < list->count; i++) {
-        if (list->ids[i] == id)
-            return true;
-    }
-    return false;
-}
-
 /* Replace the membership in effect, without an entry. */
 static void force_members(struct raft *r, const struct raft_peers *peers)
 {
@@ -219,7 +210,7 @@ enum raft_rc raft_evict(struct raft *r, const struct raft_peers *gone)
     uint32_t count = 0, others = 0;
     for (uint32_t i = 0; i < now->count; i++) {
         raft_id id = now->ids[i];
-        if (id != r->cfg.id && named(gone, id))
+        if (id != r->cfg.id && raft_peers_has(gone, id))
             continue;
         r->ids[count++] = id;
         others += id != r->cfg.id;
@@ -244,10 +235,10 @@ enum raft_rc raft_reassign(struct raft *r, const struct raft_peers *peers)
         return RAFT_NOT_MANAGED;
     if (r->leader != 0)
         return RAFT_LEADER_KNOWN;
-    if (!named(peers, r->cfg.id))
+    if (!raft_peers_has(peers, r->cfg.id))
         return RAFT_PEER_NOT_FOUND;
     for (uint32_t i = r->roster.count; i-- > 0;) {
-        if (!named(peers, r->roster.ids[i]))
+        if (!raft_peers_has(peers, r->roster.ids[i]))
             (void)raft_roster_remove(r, r->roster.ids[i]);
     }
     force_members(r, &(struct raft_peers){.size = peers->count,

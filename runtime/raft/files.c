@@ -101,7 +101,6 @@ static int replace(const struct raft_files *f, const char *name, const struct io
 struct sweep {
     struct raft_files *f;
     const char *folder;
-    bool any;
     int rc;
 };
 
@@ -110,7 +109,6 @@ static int sweep_name(void *ctx, const char *name, bool is_dir)
     struct sweep *s = ctx;
     char path[DISK_PATH_MAX];
     size_t n = strlen(name);
-    s->any = true;
     if (is_dir || n < 4 || strcmp(name + n - 4, ".tmp") != 0)
         return 0;
     if (snprintf(path, sizeof path, "%s%s/%s", s->f->dir, s->folder, name) >= DISK_PATH_MAX)

@@ -68,13 +68,8 @@ int log_push_place(struct file_log *l, struct place p)
         if (l->gone > l->place_cap / 2) {
             memmove(l->places, l->places + l->gone, l->place_count * sizeof *l->places);
             l->gone = 0;
-        } else {
-            size_t cap = l->place_cap == 0 ? 64 : 2 * l->place_cap;
-            struct place *grown = realloc(l->places, cap * sizeof *grown);
-            if (grown == NULL)
-                return -ENOMEM;
-            l->places = grown;
-            l->place_cap = cap;
+        } else if (!ARRAY_RESERVE(l->places, l->place_cap, l->gone + l->place_count + 1, 64)) {
+            return -ENOMEM;
         }
     }
     l->places[l->gone + l->place_count++] = p;

@@ -37,6 +37,15 @@ bool raft_membership_has(const struct raft_membership *s, raft_id id)
     return false;
 }
 
+bool raft_peers_has(const struct raft_peers *list, raft_id id)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (list->ids[i] == id)
+            return true;
+    }
+    return false;
+}
+
 struct raft_peers raft_membership_peers(const struct raft_membership *s)
 {
     return (struct raft_peers){.size = s->size, .count = s->count, .extension = s->extension, .ids = s->ids};

@@ -36,6 +36,7 @@ static inline const struct raft_membership *raft_members_now(const struct raft_m
 /* The one in effect at an index. */
 const struct raft_membership *raft_members_at(const struct raft_members *m, uint64_t index);
 bool raft_membership_has(const struct raft_membership *s, raft_id id);
+bool raft_peers_has(const struct raft_peers *list, raft_id id);
 struct raft_peers raft_membership_peers(const struct raft_membership *s);
 /* The same for who has to begin with it: its size is that of what is expected. */
 struct raft_peers raft_membership_whole(const struct raft_membership *s);

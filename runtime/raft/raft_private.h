@@ -201,7 +201,6 @@ struct raft {
     bool peer_state_owed;   /* see repeat_members in change.c */
     uint64_t must_sync;     /* the last entry that only a quorum's fsyncs may commit */
     struct raft_age age[2]; /* the older one first */
-    int64_t sent_at;
     uint64_t overruns;
 
     /* The step's effects and the bytes of own entries. */

@@ -7,13 +7,7 @@
 
 static bool online(const struct raft_peers *known, raft_id id)
 {
-    if (known->ids == NULL)
-        return true;
-    for (uint32_t i = 0; i < known->count; i++) {
-        if (known->ids[i] == id)
-            return true;
-    }
-    return false;
+    return known->ids == NULL || raft_peers_has(known, id);
 }
 
 static bool fit(const struct raft *r, const struct raft_peer *p, const struct raft_peers *known)

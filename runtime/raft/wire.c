@@ -1,4 +1,5 @@
 #include "raft/wire.h"
+#include "base/array.h"
 
 #include <midge/raft.h>
 
@@ -68,9 +69,7 @@ void raft_wire_entries_free(struct raft_wire_entries *v)
 
 static raft_id id_of(const uint8_t id[CODEC_RAFT_ID_LEN])
 {
-    raft_id v;
-    memcpy(&v, id, sizeof v);
-    return v;
+    return raft_id_of((const char *)id);
 }
 
 static bool decode_append(slice body, struct raft_wire_entries *v, struct raft_msg *out)
@@ -80,14 +79,9 @@ static bool decode_append(slice body, struct raft_wire_entries *v, struct raft_m
     v->no_memory = false;
     if (!codec_raft_append_decode(body, &a, &error))
         return false;
-    if (a.head.count > v->cap) {
-        struct raft_entry *grown = realloc(v->list, a.head.count * sizeof *grown);
-        v->no_memory = grown == NULL;
-        if (grown == NULL)
-            return false;
-        v->list = grown;
-        v->cap = a.head.count;
-    }
+    v->no_memory = !ARRAY_RESERVE(v->list, v->cap, a.head.count, 1);
+    if (v->no_memory)
+        return false;
     struct codec_raft_entry e;
     size_t n = 0;
     while (n < a.head.count && codec_raft_entry_next(&a.entries, &e))

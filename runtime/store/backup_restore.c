@@ -152,12 +152,6 @@ static enum store_rc take_state(void *ctx, const struct store_state *state, slic
     return rc == STORE_OK ? write_sources(r, sources) : rc;
 }
 
-static bool take_first_range(void *ctx, uint64_t first, uint64_t last)
-{
-    *(struct store_range *)ctx = (struct store_range){first, last};
-    return false;
-}
-
 /* Passes over the store's own gaps, so that the work is bounded by its messages. */
 static enum store_rc take_removed(void *ctx, uint64_t first, uint64_t last)
 {
@@ -171,7 +165,7 @@ static enum store_rc take_removed(void *ctx, uint64_t first, uint64_t last)
     while (rc == STORE_OK && first <= last && st.first <= last) {
         struct store_range gap = {last + 1, last + 1};
         first = first > st.first ? first : st.first;
-        rc = store_deleted_from(r->store, first, take_first_range, &gap);
+        rc = store_deleted_from(r->store, first, store_take_first_range, &gap);
         for (; rc == STORE_OK && first < gap.first && first <= last; first++)
             rc = store_remove(r->store, first, STORE_REMOVE, &removed);
         first = gap.last + 1;
@@ -241,8 +235,8 @@ static enum store_rc restore_deferred(struct restore *r)
     enum store_rc rc = STORE_OK;
     for (struct byte_reader in = byte_reader_of(buf_view(&r->deferred));
          rc == STORE_OK && reader_left(&in) > 0;) {
-        slice name = take_bytes(&in, take_uv(&in));
-        rc = restore_consumer(r, name, take_bytes(&in, take_uv(&in)));
+        slice name = take_counted(&in);
+        rc = restore_consumer(r, name, take_counted(&in));
     }
     buf_free(&r->deferred);
     return rc;
@@ -255,10 +249,8 @@ static enum store_rc take_consumer(void *ctx, slice name, slice json)
     struct restore *r = ctx;
     if (json.len > DEFERRED_MAX)
         return restore_consumer(r, name, json);
-    buf_uv(&r->deferred, name.len);
-    buf_slice(&r->deferred, name);
-    buf_uv(&r->deferred, json.len);
-    buf_slice(&r->deferred, json);
+    buf_counted(&r->deferred, name);
+    buf_counted(&r->deferred, json);
     if (r->deferred.failed)
         return STORE_NO_MEMORY;
     return r->deferred.len > DEFERRED_MAX ? restore_deferred(r) : STORE_OK;

@@ -433,19 +433,17 @@ static int drop_leftovers(struct journal *j)
 
 int journal_open(struct disk *d, const char *dir, uint64_t segment_bytes, struct journal **out)
 {
-    struct files_list names;
+    SCOPED_FILES names = {};
     struct journal *j = must_calloc(1, sizeof *j);
     j->disk = d;
     j->dir = must_strdup(dir);
     j->segment_bytes = segment_bytes;
     int rc = 0;
     enum store_rc listed = files_list_dir(d, dir, &names);
-    if (listed == STORE_OK) {
+    if (listed == STORE_OK)
         rc = load_leftovers(j, &names);
-        files_free_list(&names);
-    } else if (listed != STORE_NOT_FOUND) {
+    else if (listed != STORE_NOT_FOUND)
         rc = files_errno(listed);
-    }
     j->first = j->oldest = j->generation + 1;
     if (rc < 0) {
         journal_close(j, false);

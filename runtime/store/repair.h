@@ -18,6 +18,13 @@ struct store_range {
     uint64_t first, last;
 };
 
+/* A store_range_fn that copies the first range to the struct store_range at `ctx`, and stops. */
+static inline bool store_take_first_range(void *ctx, uint64_t first, uint64_t last)
+{
+    *(struct store_range *)ctx = (struct store_range){first, last};
+    return false;
+}
+
 struct store_damage {
     bool damaged;    /* messages are known to be missing, and store_repair_finish has not been called since */
     bool unverified; /* the state was rebuilt without a list of blocks, so a gap may be damage */

@@ -97,8 +97,7 @@ int storage_hold(struct storage *st, const bool *counts, slice path, int rc)
         return 0;
     const slice deleted = deleted_dir_containing(st, counts, owner, path),
                 dir = deleted.len > 0 ? deleted : owner;
-    struct storage_hold *grown = must_realloc(st->holds, (st->hold_count + 1) * sizeof *grown);
-    st->holds = grown;
+    st->holds = must_realloc(st->holds, (st->hold_count + 1) * sizeof *st->holds);
     char *copy = must_copy_as_string(dir.ptr, dir.len);
     st->holds[st->hold_count] = (struct storage_hold){slice_str(copy), rc, deleted.len > 0};
     warn_of(st, &st->holds[st->hold_count++]);
@@ -126,8 +125,8 @@ static int append_edits(struct storage *st, slice file)
     while (rc == 0 && reader_left(&in) > 0) {
         struct journal_entry e = {.kind = (enum journal_kind)take_u8(&in)};
         e.offset = take_uv(&in);
-        e.path = take_bytes(&in, take_uv(&in));
-        e.bytes = take_bytes(&in, take_uv(&in));
+        e.path = take_counted(&in);
+        e.bytes = take_counted(&in);
         bool is_edit = (e.kind >= JOURNAL_PUT && e.kind <= JOURNAL_FORGET) || e.kind == JOURNAL_BASIS;
         rc = in.bad || !is_edit ? -EBADMSG : journal_append_edit(st->journal, &e);
     }
@@ -167,10 +166,8 @@ static void put_edit(struct byte_buf *b, const struct journal_entry *e)
 {
     buf_u8(b, (uint8_t)e->kind);
     buf_uv(b, e->offset);
-    buf_uv(b, e->path.len);
-    buf_slice(b, e->path);
-    buf_uv(b, e->bytes.len);
-    buf_slice(b, e->bytes);
+    buf_counted(b, e->path);
+    buf_counted(b, e->bytes);
 }
 
 /* Encodes the edits of a held directory. Edits that later ones have cancelled are kept, because the next

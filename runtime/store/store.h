@@ -111,6 +111,15 @@ struct store_limits {
     bool restored;
 };
 
+static inline bool exceeds_limit(int64_t limit, uint64_t value)
+{
+    return limit > 0 && value > (uint64_t)limit;
+}
+static inline bool reaches_limit(int64_t limit, uint64_t value)
+{
+    return limit > 0 && value >= (uint64_t)limit;
+}
+
 /* Whole messages in and out. `hdr` is the complete header block or empty. */
 struct store_msg {
     uint64_t seq;
@@ -232,6 +241,12 @@ typedef bool (*store_subject_fn)(void *ctx, slice subject, const struct store_su
 typedef bool (*store_range_fn)(void *ctx, uint64_t first, uint64_t last);
 /* `remaining`: how many results are still to come behind this one. */
 typedef bool (*store_msg_fn)(void *ctx, const struct store_msg *m, uint64_t remaining);
+
+static inline int store_compare_seqs(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return (x > y) - (x < y);
+}
 
 /* Where long work stands. Zeroed before the first piece; the same one goes to every further piece. */
 struct store_cursor {

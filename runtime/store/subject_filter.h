@@ -10,7 +10,7 @@
 #ifndef STORE_SUBJECT_FILTER_H
 #define STORE_SUBJECT_FILTER_H
 
-#include <midge/slice.h>
+#include "store/store.h"
 
 struct subject_filter {
     slice text;
@@ -41,5 +41,27 @@ uint32_t subject_dots(slice subject);
 
 /* The order of a subject against a key, as slice_cmp. */
 int subject_key_cmp(slice subject, const struct subject_key *key);
+
+/* A prepared subject filter. */
+struct matcher {
+    enum { MATCH_NOTHING, MATCH_ALL, MATCH_LITERAL, MATCH_SET } kind;
+    slice literal;
+    struct store_filter set;
+};
+
+static inline bool matcher_matches(const struct matcher *m, slice subject)
+{
+    switch (m->kind) {
+    case MATCH_NOTHING:
+        return false;
+    case MATCH_ALL:
+        return true;
+    case MATCH_LITERAL:
+        return slice_eq(subject, m->literal);
+    case MATCH_SET:
+        break;
+    }
+    return store_filter_matches(m->set, subject);
+}
 
 #endif

@@ -275,11 +275,8 @@ void manifest_free(struct manifest *m)
 
 void manifest_reserve(struct manifest *m, size_t more)
 {
-    struct tier_segment **segments =
-        must_realloc(m->segments, (m->count + 1) * sizeof(struct tier_segment *));
-    m->segments = segments;
-    struct tier_garbage *garbage = must_realloc(m->garbage, (m->garbage_count + more + 1) * sizeof *garbage);
-    m->garbage = garbage;
+    m->segments = must_realloc(m->segments, (m->count + 1) * sizeof(struct tier_segment *));
+    m->garbage = must_realloc(m->garbage, (m->garbage_count + more + 1) * sizeof *m->garbage);
 }
 
 static size_t cost_of(const struct tier_segment *s)

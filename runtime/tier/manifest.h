@@ -309,15 +309,6 @@ void manifest_attach(struct manifest *, struct tier_segment *, struct segment_in
 
 /* ---- manifest_codec.c ---- */
 
-static inline void buf_counted(struct byte_buf *b, slice s)
-{
-    buf_uv(b, s.len);
-    buf_slice(b, s);
-}
-static inline slice take_counted(struct byte_reader *r)
-{
-    return take_bytes(r, take_uv(r));
-}
 /* Reads a number, and sets `bad` and returns 0 if it is above `most`. */
 static inline uint64_t take_at_most(struct byte_reader *r, uint64_t most)
 {

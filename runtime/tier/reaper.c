@@ -197,7 +197,7 @@ void tier_service_schedule_deletion(struct tier_service *s, struct tier *open, c
 {
     BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
     char streams[DISK_PATH_MAX], path[DISK_PATH_MAX];
-    struct files_list l;
+    SCOPED_FILES l = {};
     if (!is_account) {
         write_deletion_note(s, open, dir);
     } else if (files_path(streams, dir, "streams") && files_list_dir(s->env->disk, streams, &l) == STORE_OK) {
@@ -205,7 +205,6 @@ void tier_service_schedule_deletion(struct tier_service *s, struct tier *open, c
             if (l.is_dir[i] && files_path(path, streams, l.names[i]))
                 write_deletion_note(s, NULL, path);
         }
-        files_free_list(&l);
     }
 }
 

@@ -268,6 +268,10 @@ static inline int64_t span(int64_t ns)
 {
     return ns < -SPAN_MAX ? -SPAN_MAX : ns > SPAN_MAX ? SPAN_MAX : ns;
 }
+static inline int64_t least(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
 static inline bool is_push(const struct consumer *c)
 {
     return c->config.deliver_subject.len > 0;

@@ -122,12 +122,6 @@ static slice value_of(slice hdr, const char *name)
 
 enum { SIGNATURE_BYTES = 16, SIGNATURE_TEXT = 2 * SIGNATURE_BYTES };
 
-static void put_with_length(struct byte_buf *b, slice text)
-{
-    buf_uv(b, text.len);
-    buf_slice(b, text);
-}
-
 /* Writes the HMAC of a dead letter in hexadecimal digits. It leaves out the headers that sources, mirrors and
  * imports add or remove. Returns false on allocation failure. */
 static bool make_signature(slice hdr, slice data, slice secret, char text[SIGNATURE_TEXT + 1])
@@ -137,14 +131,14 @@ static bool make_signature(slice hdr, slice data, slice secret, char text[SIGNAT
     SCOPED_BUF covered = {0};
     uint8_t mac[32];
     for (size_t i = 0; i < countof(names); i++)
-        put_with_length(&covered, value_of(hdr, names[i]));
+        buf_counted(&covered, value_of(hdr, names[i]));
     for ((void)header_lines_next(&hdr); hdr.len > 0;) {
         const slice line = header_lines_next(&hdr);
         if (line.len > 0 && copy_action_for(COPY_REDRIVE, line, NULL) != COPY_DROP &&
             !begins(line, "Midge-Source-Time:"))
-            put_with_length(&covered, line);
+            buf_counted(&covered, line);
     }
-    put_with_length(&covered, SLICE_EMPTY);
+    buf_counted(&covered, SLICE_EMPTY);
     const bool is_whole = !covered.failed;
     if (is_whole) {
         crypt_kek(secret, buf_view(&covered), slice_make(slice_ptr(data), data.len), mac);

@@ -7,11 +7,6 @@
 #define RETRY     (100 * MS)
 #define LETTER_NS (MS / 4) /* Time to send one dead letter. Expiry begins that much earlier per message. */
 
-static int64_t least(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Returns the age by which a message must become a dead letter, a little before max_age removes it, or 0
  * without max_age. For a work queue or interest stream it is max_age itself, because there the removal waits
  * for the dead letter (stream/jobs.h). */

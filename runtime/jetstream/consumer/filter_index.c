@@ -179,12 +179,9 @@ static void reserve(struct filter_index *x, size_t count)
     if (count <= x->room)
         return;
     size_t room = count * 2 > ROOM_MIN ? count * 2 : ROOM_MIN;
-    struct node **now = must_realloc(x->now, room * sizeof(struct node *));
-    x->now = now;
-    struct node **next = must_realloc(x->next, room * sizeof(struct node *));
-    x->next = next;
+    x->now = must_realloc(x->now, room * sizeof(struct node *));
+    x->next = must_realloc(x->next, room * sizeof(struct node *));
     x->room = room;
-    /* cppcheck-suppress memleak; x holds both */
 }
 
 /* Replaces the nodes in x->now with their children that match the token, and returns the number of those

@@ -87,12 +87,6 @@ void queue_redelivery(struct consumer *c, uint64_t seq)
     make_ready(c);
 }
 
-static int rising(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 /* Pops the first entry of the heap, and returns true with its sequence if the message's ack has timed out. An
  * entry that is not due yet is pushed back with its exact time. An entry whose message awaits no ack, or is
  * queued already, is dropped. A delivery from `held_since` on is not sent yet, and so cannot time out. */
@@ -220,7 +214,7 @@ void check_due(struct consumer *c, int64_t now)
         count += take_due(c, now, held_since, &due[count]);
     }
     if (count > 0)
-        qsort(due, count, sizeof due[0], rising);
+        qsort(due, count, sizeof due[0], store_compare_seqs);
     for (size_t i = 0; i < count; i++) {
         /* A message can appear several times, because each delivery adds an entry to the heap. */
         if (i > 0 && due[i] == due[i - 1])

@@ -86,8 +86,7 @@ bool redriven_delay_ack_reply(struct consumer *c, uint64_t letter, uint64_t seq,
     struct byte_buf *list = &c->redriven->unconfirmed;
     buf_u64(list, letter);
     buf_u64(list, seq);
-    buf_uv(list, reply.len);
-    buf_slice(list, reply);
+    buf_counted(list, reply);
     return true; /* After an allocation failure the client gets no reply, and repeats its ack. */
 }
 
@@ -100,7 +99,7 @@ void redriven_send_delayed_ack_replies(struct consumer *c, bool all)
     for (struct byte_reader r = byte_reader_of(buf_view(&list)); !list.failed && reader_left(&r) > 0;) {
         const uint8_t *begin = r.p;
         uint64_t letter = take_u64(&r), seq = take_u64(&r);
-        slice reply = take_bytes(&r, take_uv(&r));
+        slice reply = take_counted(&r);
         if (all || remark_on(c, REMARK_SPENT, letter).a == 0)
             send_ack_confirmation(c, reply, seq);
         else

@@ -97,12 +97,6 @@ struct gap {
     bool all;
 };
 
-static bool take_first_range(void *ctx, uint64_t first, uint64_t last)
-{
-    *(struct store_range *)ctx = (struct store_range){first, last};
-    return false;
-}
-
 /* Returns STORE_NOT_FOUND if the message is gone, and STORE_OK if it is there. Reads no message. `deleted`
  * keeps the next range of deletes between calls with rising sequences. */
 static enum store_rc check_message_exists(struct store *store, uint64_t seq, struct store_range *deleted)
@@ -110,7 +104,7 @@ static enum store_rc check_message_exists(struct store *store, uint64_t seq, str
     slice subject;
     if (seq > deleted->last) {
         *deleted = (struct store_range){UINT64_MAX, UINT64_MAX};
-        enum store_rc rc = store_deleted_from(store, seq, take_first_range, deleted);
+        enum store_rc rc = store_deleted_from(store, seq, store_take_first_range, deleted);
         if (rc != STORE_OK)
             return rc;
     }

@@ -33,18 +33,13 @@ static void link_request(struct consumer *c, struct request *r)
     link_after(&c->waiting, r, before);
 }
 
-static int64_t earlier(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Returns the request's next deadline: its expiry, the end of its wait for acks, or its heartbeat. */
 static int64_t next_deadline(const struct request *r)
 {
     int64_t at = r->expires > 0 ? r->expires : CONSUMER_IDLE;
     if (r->acks_until > 0)
-        at = earlier(at, r->acks_until);
-    return r->heartbeat > 0 ? earlier(at, r->heartbeat_at) : at;
+        at = least(at, r->acks_until);
+    return r->heartbeat > 0 ? least(at, r->heartbeat_at) : at;
 }
 
 static int64_t capacity(const struct consumer *c)
@@ -117,7 +112,7 @@ void waiting_set_aside(struct consumer *c, struct request *r, int64_t now)
     r->next = c->waiting.absent;
     c->waiting.absent = r;
     c->waiting.absent_count++;
-    set_timer(c, TIMER_REQUESTS, earlier(c->timers[TIMER_REQUESTS], next_absence_check(r, now)));
+    set_timer(c, TIMER_REQUESTS, least(c->timers[TIMER_REQUESTS], next_absence_check(r, now)));
 }
 
 static struct request *take_absent(struct waiting *w, struct request **at)
@@ -153,7 +148,7 @@ static int64_t check_absent(struct consumer *c, int64_t now)
         } else if (c->sink->interest(c->ctx, r->reply)) {
             readmit(c, take_absent(&c->waiting, at));
         } else {
-            look = earlier(look, next_absence_check(r, now));
+            look = least(look, next_absence_check(r, now));
             at = &r->next;
         }
     }
@@ -221,10 +216,10 @@ uint64_t waiting_sweep(struct consumer *c, bool at_end, int64_t now)
             r->heartbeat_at = now + r->heartbeat;
         }
         wanted += (uint64_t)r->left;
-        look = earlier(look, next_deadline(r));
+        look = least(look, next_deadline(r));
     }
     if (c->waiting.absent != NULL) /* The loop above may have set this request aside. */
-        look = earlier(look, next_absence_check(c->waiting.absent, now));
+        look = least(look, next_absence_check(c->waiting.absent, now));
     set_timer(c, TIMER_REQUESTS, look);
     return wanted;
 }

@@ -149,7 +149,7 @@ static void take_decision(struct byte_reader *r, struct entry_message *m)
     uint64_t bits = take_uv(r);
     r->bad |= (bits & ~(uint64_t)(DECISION_NO_INTEREST | DECISION_SUBJECT | DECISION_ORIGIN)) != 0;
     m->no_interest = (bits & DECISION_NO_INTEREST) != 0;
-    m->stored_subject = (bits & DECISION_SUBJECT) != 0 ? take_bytes(r, take_uv(r)) : m->subject;
+    m->stored_subject = (bits & DECISION_SUBJECT) != 0 ? take_counted(r) : m->subject;
     if ((bits & DECISION_ORIGIN) != 0) {
         m->origin_ts = wrap_add(m->ts, take_sv(r));
         m->origin_latest = wrap_add(m->origin_ts, take_sv(r));
@@ -174,7 +174,7 @@ static enum entry_rc read_message(slice body, struct entry_message *m)
     if (m->decided)
         take_decision(&r, m);
     if (take_magic(&r, LONG_HEADERS_MAGIC))
-        m->hdr = take_bytes(&r, take_uv(&r));
+        m->hdr = take_counted(&r);
     return check_trailing_zeros(&r);
 }
 
@@ -240,10 +240,8 @@ static void put_decision(struct byte_buf *b, const struct entry_message *m)
     buf_u8(b, DECISION_MAGIC);
     buf_uv(b, (m->no_interest ? DECISION_NO_INTEREST : 0) | (transformed ? DECISION_SUBJECT : 0) |
                   (m->origin_latest != 0 ? DECISION_ORIGIN : 0));
-    if (transformed) {
-        buf_uv(b, m->stored_subject.len);
-        buf_slice(b, m->stored_subject);
-    }
+    if (transformed)
+        buf_counted(b, m->stored_subject);
     if (m->origin_latest != 0) {
         buf_sv(b, wrap_sub(m->origin_ts, m->ts));
         buf_sv(b, wrap_sub(m->origin_latest, m->origin_ts));
@@ -273,8 +271,7 @@ void entry_put_message(struct byte_buf *b, const struct entry_message *m, const 
         put_decision(b, m);
     if (m->hdr.len > UINT16_MAX) {
         buf_u8(b, LONG_HEADERS_MAGIC);
-        buf_uv(b, m->hdr.len);
-        buf_slice(b, m->hdr);
+        buf_counted(b, m->hdr);
     }
     if (!b->failed && m->subject.len + m->reply.len + m->hdr.len + m->data.len > ENTRY_COMPRESS_ABOVE)
         compress_entry(b, body);

@@ -145,6 +145,7 @@ struct entry_scratch {
     struct byte_buf bytes;
 };
 void entry_scratch_free(struct entry_scratch *);
+#define SCOPED_SCRATCH [[gnu::cleanup(entry_scratch_free)]] struct entry_scratch
 
 enum [[nodiscard]] entry_rc {
     ENTRY_OK,

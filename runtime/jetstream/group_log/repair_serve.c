@@ -127,7 +127,7 @@ void repair_serve(struct repair *r, const struct repair_view *v, slice reply, sl
 {
     struct request q;
     struct store_state st;
-    struct byte_buf out = {0};
+    SCOPED_BUF out = {0};
     if (reply.len == 0 || !read_request(body, &q) || buf_room(&out, REPLY_HEAD) == NULL)
         return;
     if ((q.flags & REQUEST_DAMAGED) != 0)
@@ -158,7 +158,6 @@ void repair_serve(struct repair *r, const struct repair_view *v, slice reply, sl
         put_u64(out.ptr + 2, through);
         (void)r->sink.send(r->sink.ctx, reply, SLICE_EMPTY, buf_view(&out));
     }
-    buf_free(&out);
 }
 
 void repair_send_notice(struct repair *r, const struct repair_view *v, bool flag)

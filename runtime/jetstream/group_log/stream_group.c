@@ -531,15 +531,14 @@ int64_t stream_group_deadline(const struct stream_group *g)
 void stream_group_status(const struct stream_group *g, struct stream_group_status *out)
 {
     const struct committed *now = g->log.first;
-    *out = (struct stream_group_status){
-        .leads = group_leads(g),
-        .term = g->lead.term,
-        .failed = g->failed,
-        .catching_up = catchup_fetch_runs(&g->fetch),
-        .fetch_postponed = g->postpones_fetch && catchup_fetch_runs(&g->fetch),
-        .replaying = g->stream != NULL && g->lead.role != GROUP_ALONE && group_is_replaying(g),
-        .broken = g->stopped,
-        .applied = g->applied,
-        .processed = g->processed,
-        .begun = now != NULL && now->at > 0 ? now->index : g->processed};
+    *out =
+        (struct stream_group_status){.leads = group_leads(g),
+                                     .term = g->lead.term,
+                                     .failed = g->failed,
+                                     .catching_up = catchup_fetch_runs(&g->fetch),
+                                     .fetch_postponed = g->postpones_fetch && catchup_fetch_runs(&g->fetch),
+                                     .broken = g->stopped,
+                                     .applied = g->applied,
+                                     .processed = g->processed,
+                                     .begun = now != NULL && now->at > 0 ? now->index : g->processed};
 }

@@ -243,7 +243,6 @@ struct stream_group_status {
     bool catching_up;
     /* The replica needs a catch-up, but stream_group_postpone_fetch has suspended it. */
     bool fetch_postponed;
-    bool replaying; /* the store is ahead of `applied` */
     bool broken;
     uint64_t applied, processed;
     uint64_t begun; /* clients may have had replies for entries up to this index */

@@ -310,7 +310,7 @@ static bool is_refused_alike(const struct js_failure *why)
 static void purged(void *ctx, const struct js_failure *why, uint64_t count)
 {
     struct stream_group *g = ctx;
-    struct entry_scratch room = {0};
+    SCOPED_SCRATCH room = {0};
     struct entry e;
     uint64_t end = group_state(g).last + g->failed;
     g->purging = false;
@@ -325,7 +325,6 @@ static void purged(void *ctx, const struct js_failure *why, uint64_t count)
     if (group_leads(g) && entry_read(buf_view(&g->purge), &room, &e) == ENTRY_OK &&
         e.purge.requester.reply.len + e.purge.requester.client.len > 0)
         g->sink.purged(g->sink.ctx, &e.purge, why, count);
-    entry_scratch_free(&room);
     buf_free(&g->purge);
     g->sink.wake(g->sink.ctx);
 }

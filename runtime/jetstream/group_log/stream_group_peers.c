@@ -72,24 +72,19 @@ void stream_group_new_leader(struct stream_group *g)
 static void on_catchup_request(struct stream_group *g, slice inbox, slice body, int64_t now)
 {
     struct catchup_request r;
-    struct entry_scratch room = {0};
+    SCOPED_SCRATCH room = {0};
     size_t count = 0;
     if ((!group_leads(g) && g->sink.has_leader(g->sink.ctx)) || inbox.len == 0 ||
-        catchup_read_request(body, &room, &r) != ENTRY_OK || g->applied < r.min_applied) {
-        entry_scratch_free(&room); /* The replica repeats its request. */
-        return;
-    }
+        catchup_read_request(body, &room, &r) != ENTRY_OK || g->applied < r.min_applied)
+        return; /* The replica repeats its request. */
     if (group_state(g).last < r.last) {
-        entry_scratch_free(&room);
         if (group_leads(g))
             g->sink.step_down(g->sink.ctx);
         return;
     }
     for (struct feed **at = &g->feeds; *at != NULL;) {
-        if (catchup_feed_serves((*at)->engine, &r, inbox)) {
-            entry_scratch_free(&room);
+        if (catchup_feed_serves((*at)->engine, &r, inbox))
             return;
-        }
         if (slice_eq(catchup_feed_peer((*at)->engine), r.peer)) {
             drop_feed(at);
         } else {
@@ -103,7 +98,6 @@ static void on_catchup_request(struct stream_group *g, slice inbox, slice body, 
         f->next = g->feeds;
         g->feeds = f;
     }
-    entry_scratch_free(&room);
 }
 
 bool stream_group_defers(struct stream_group *g, slice subject, slice body)

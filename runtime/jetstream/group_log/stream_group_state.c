@@ -34,11 +34,9 @@ static void put_source(void *ctx, slice name, uint64_t seq, slice identity)
     struct told *t = ctx;
     if (seq == 0 && !t->unread_too)
         return;
-    buf_uv(&t->list, name.len);
-    buf_slice(&t->list, name);
+    buf_counted(&t->list, name);
     buf_uv(&t->list, seq);
-    buf_uv(&t->list, identity.len);
-    buf_slice(&t->list, identity);
+    buf_counted(&t->list, identity);
     t->count++;
 }
 

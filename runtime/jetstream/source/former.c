@@ -26,7 +26,7 @@ struct former {
     struct copied_range copied;
 };
 
-static struct byte_reader records_of(const struct sourcing *s, slice name)
+struct byte_reader former_records(const struct sourcing *s, slice name)
 {
     const struct fact *f = facts_get(stream_facts(s->options.stream), FACT_FORMER, name);
     return byte_reader_of(f != NULL ? f->value : SLICE_EMPTY);
@@ -34,7 +34,7 @@ static struct byte_reader records_of(const struct sourcing *s, slice name)
 
 static bool take_former(struct byte_reader *r, struct former *f)
 {
-    f->key = take_bytes(r, take_uv(r));
+    f->key = take_counted(r);
     f->copied.start = take_uv(r);
     f->copied.seq = take_uv(r);
     f->copied.latest = (int64_t)take_uv(r);
@@ -43,8 +43,7 @@ static bool take_former(struct byte_reader *r, struct former *f)
 
 static void put_former(struct byte_buf *out, const struct former *f)
 {
-    buf_uv(out, f->key.len);
-    buf_slice(out, f->key);
+    buf_counted(out, f->key);
     buf_uv(out, f->copied.start);
     buf_uv(out, f->copied.seq);
     buf_uv(out, (uint64_t)f->copied.latest);
@@ -52,7 +51,7 @@ static void put_former(struct byte_buf *out, const struct former *f)
 
 static bool find_former(const struct upstream *in, slice key, struct former *f)
 {
-    for (struct byte_reader r = records_of(in->all, codec_out_slice(&in->name)); take_former(&r, f);) {
+    for (struct byte_reader r = former_records(in->all, codec_out_slice(&in->name)); take_former(&r, f);) {
         if (slice_eq(f->key, key))
             return true;
     }
@@ -62,7 +61,7 @@ static bool find_former(const struct upstream *in, slice key, struct former *f)
 static bool has_record_of_former_origin(const struct upstream *in, slice identity)
 {
     struct former f;
-    for (struct byte_reader r = records_of(in->all, codec_out_slice(&in->name)); take_former(&r, &f);) {
+    for (struct byte_reader r = former_records(in->all, codec_out_slice(&in->name)); take_former(&r, &f);) {
         if (slice_eq(source_take_word(&f.key), identity))
             return true;
     }
@@ -129,7 +128,8 @@ void former_origin_record_copied_range(struct upstream *in, slice identity)
         put_former(&value, &(struct former){key, {in->start, in->seq, in->last.latest}});
     if (doubts)
         put_former(&value, &(struct former){doubt, {.latest = in->mark}});
-    for (struct byte_reader r = records_of(s, name); value.len < FORMER_BYTES_MAX && take_former(&r, &f);) {
+    for (struct byte_reader r = former_records(s, name);
+         value.len < FORMER_BYTES_MAX && take_former(&r, &f);) {
         if (!slice_eq(f.key, key) && !(doubts && slice_eq(f.key, doubt)))
             put_former(&value, &f);
     }
@@ -168,7 +168,7 @@ void former_origin_load_copied_ranges(struct upstream *in, slice identity, uint6
                                       slice marks)
 {
     struct former f;
-    for (struct byte_reader r = records_of(in->all, codec_out_slice(&in->name)); take_former(&r, &f);) {
+    for (struct byte_reader r = former_records(in->all, codec_out_slice(&in->name)); take_former(&r, &f);) {
         uint64_t common = last;
         if (!slice_eq(source_take_word(&f.key), identity))
             continue;

@@ -56,18 +56,10 @@ struct handover {
     bool lags;  /* a successor has not caught up yet */
 };
 
-static slice take_until(slice *rest, char separator)
-{
-    const uint8_t *end = rest->len == 0 ? NULL : memchr(rest->ptr, separator, rest->len);
-    slice part = end == NULL ? *rest : slice_first(*rest, (size_t)(end - rest->ptr));
-    *rest = slice_from(*rest, part.len + 1);
-    return part;
-}
-
 static slice origin_of(const struct codec_out *name)
 {
     slice rest = codec_out_slice(name);
-    return take_until(&rest, ' ');
+    return source_take_word(&rest);
 }
 
 static struct handover *handover_of(const struct upstream *in)
@@ -202,7 +194,7 @@ static bool deletes_a_source_consumer(slice subject)
         valid = subject.ptr[i] > ' ';
     while (valid && subject.len > 0) {
         memmove(last, last + 1, 3 * sizeof last[0]);
-        last[3] = take_until(&subject, '.');
+        last[3] = source_take_until(&subject, '.');
     }
     return slice_eq_str(last[0], "CONSUMER") && slice_eq_str(last[1], "DELETE") &&
            slice_starts(last[3], SLICE_LIT("JS_SRC_"));
@@ -246,16 +238,10 @@ static struct finished finished_of(const struct predecessor *p)
         codec_out_slice(&p->name), codec_out_slice(&p->identity), {p->start, p->seq, p->latest}};
 }
 
-static struct byte_reader finished_list(const struct sourcing *s, slice origin)
-{
-    const struct fact *f = facts_get(stream_facts(s->options.stream), FACT_FORMER, origin);
-    return byte_reader_of(f != NULL ? f->value : SLICE_EMPTY);
-}
-
 static bool take_finished(struct byte_reader *r, struct finished *f)
 {
-    f->name = take_bytes(r, take_uv(r));
-    f->identity = take_bytes(r, take_uv(r));
+    f->name = take_counted(r);
+    f->identity = take_counted(r);
     f->copied.start = take_uv(r);
     f->copied.seq = take_uv(r);
     f->copied.latest = take_sv(r);
@@ -264,10 +250,8 @@ static bool take_finished(struct byte_reader *r, struct finished *f)
 
 static void put_finished(struct byte_buf *out, const struct finished *f)
 {
-    buf_uv(out, f->name.len);
-    buf_slice(out, f->name);
-    buf_uv(out, f->identity.len);
-    buf_slice(out, f->identity);
+    buf_counted(out, f->name);
+    buf_counted(out, f->identity);
     buf_uv(out, f->copied.start);
     buf_uv(out, f->copied.seq);
     buf_sv(out, f->copied.latest);
@@ -285,7 +269,7 @@ static bool record_finished(const struct sourcing *s, const struct handover *h)
 {
     slice origin = codec_out_slice(&h->origin);
     struct finished f;
-    struct byte_buf value = {0};
+    SCOPED_BUF value = {0};
     unsigned count = 0;
     if (!h->has_successor)
         return former_origin_erase_records(s, origin);
@@ -298,12 +282,10 @@ static bool record_finished(const struct sourcing *s, const struct handover *h)
     }
     if (count == 0)
         return true;
-    struct byte_reader r = finished_list(s, origin);
+    struct byte_reader r = former_records(s, origin);
     for (; count < FINISHED_MAX && take_finished(&r, &f) && value.len + f.name.len <= FINISHED_BYTES; count++)
         put_finished(&value, &f);
-    bool ok = !value.failed && stream_record(s->options.stream, FACT_FORMER, origin, buf_view(&value));
-    buf_free(&value);
-    return ok;
+    return !value.failed && stream_record(s->options.stream, FACT_FORMER, origin, buf_view(&value));
 }
 
 /* Records the finished predecessors and erases their facts, except for one that an update has made a source
@@ -461,9 +443,9 @@ uint64_t handover_start(const struct upstream *in, slice *identity)
 
 static bool had_subject(slice name, slice subject)
 {
-    (void)take_until(&name, ' ');
-    for (slice filters = take_until(&name, ' '); filters.len > 0;) {
-        if (codec_subject_matches(take_until(&filters, '\f'), subject))
+    (void)source_take_word(&name);
+    for (slice filters = source_take_word(&name); filters.len > 0;) {
+        if (codec_subject_matches(source_take_until(&filters, '\f'), subject))
             return true;
     }
     return false;
@@ -488,7 +470,7 @@ bool handover_has_copied(const struct upstream *in, const struct codec_ack_reply
     }
     if (!in->acknowledges || upstream_is_mirror(in))
         return false;
-    for (struct byte_reader list = finished_list(in->all, origin_of(&in->name)); take_finished(&list, &f);) {
+    for (struct byte_reader list = former_records(in->all, origin_of(&in->name)); take_finished(&list, &f);) {
         if (has_copied(&f, in, r, subject))
             return true;
     }

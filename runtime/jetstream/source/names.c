@@ -146,12 +146,12 @@ void source_api_subject(const struct stream_source *c, slice subject, struct cod
     }
 }
 
-slice source_take_word(slice *rest)
+slice source_take_until(slice *rest, char separator)
 {
-    const uint8_t *end = rest->len == 0 ? NULL : memchr(rest->ptr, ' ', rest->len);
-    slice word = end == NULL ? *rest : slice_first(*rest, (size_t)(end - rest->ptr));
-    *rest = slice_from(*rest, word.len + 1);
-    return word;
+    const uint8_t *end = rest->len == 0 ? NULL : memchr(rest->ptr, separator, rest->len);
+    slice part = end == NULL ? *rest : slice_first(*rest, (size_t)(end - rest->ptr));
+    *rest = slice_from(*rest, part.len + 1);
+    return part;
 }
 
 int64_t source_parse_number(slice text)

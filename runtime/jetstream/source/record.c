@@ -60,8 +60,7 @@ static bool record_attachment(const struct upstream *in)
                        NAMES_STREAM);
     if (in->start == UINT64_MAX && !upstream_is_mirror(in))
         buf_uv(&value, (uint64_t)in->baseline.newest);
-    buf_uv(&value, in->all->config->name.len);
-    buf_slice(&value, in->all->config->name);
+    buf_counted(&value, in->all->config->name);
     buf_slice(&value, ok ? codec_out_slice(&to) : SLICE_EMPTY);
     ok = ok && !value.failed && record(in, attachment_kind(in), buf_view(&value));
     return ok;

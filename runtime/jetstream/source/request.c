@@ -33,11 +33,6 @@
 /* After this many consecutive timeouts, the real consumer is requested without a probe. */
 #define PROBE_TIMEOUTS 2
 
-static slice text_of(const struct codec_out *out)
-{
-    return codec_out_slice(out);
-}
-
 static void clear(struct codec_out *out)
 {
     out->len = 0;
@@ -119,7 +114,8 @@ static size_t origin_metadata(const struct upstream *in, struct codec_json_pair 
         {"_nats.mirror.acc", "_nats.mirror.domain", "_nats.mirror.stream"},
     };
     const struct sourcing *s = in->all;
-    const slice values[METADATA_MAX] = {text_of(&s->account), text_of(&s->domain), s->config->name};
+    const slice values[METADATA_MAX] = {codec_out_slice(&s->account), codec_out_slice(&s->domain),
+                                        s->config->name};
     size_t n = 0;
     for (int i = 0; i < METADATA_MAX; i++) {
         if (values[i].len > 0)
@@ -157,8 +153,8 @@ static bool write_request(struct upstream *in, struct codec_out *out, slice *fil
     struct codec_json_pair pairs[METADATA_MAX + 5];
     char start[24], restart[24], owner[HASH_LEN], mark[RUNS_MARK_LEN + 1];
     slice *several = must_calloc(o->subject_transforms.count + 1, sizeof *several);
-    struct consumer_config c = {.name = text_of(&in->consumer),
-                                .deliver_subject = text_of(&in->deliver),
+    struct consumer_config c = {.name = codec_out_slice(&in->consumer),
+                                .deliver_subject = codec_out_slice(&in->deliver),
                                 .ack_policy = CONSUMER_ACK_NONE,
                                 .ack_wait = ACK_WAIT,
                                 .max_deliver = 1,
@@ -203,7 +199,7 @@ static void put_headers(const struct upstream *in, struct codec_out *hdr)
     codec_headers_begin(hdr, 0, SLICE_EMPTY);
     codec_headers_field_unchecked(hdr, SLICE_LIT("Nats-Required-Api-Level"), slice_str(level));
     if (in->level == LEVEL_IDENTITY)
-        codec_headers_field_unchecked(hdr, SLICE_LIT("Nats-Stream-Identity"), text_of(&in->offered));
+        codec_headers_field_unchecked(hdr, SLICE_LIT("Nats-Stream-Identity"), codec_out_slice(&in->offered));
     codec_headers_end(hdr);
 }
 
@@ -231,13 +227,13 @@ static void put_consumer_in_reply_subject(const struct sourcing *s, slice reques
                                           struct codec_out *reply)
 {
     char hash[HASH_LEN];
-    const slice domain = s->domain.len > 0 ? text_of(&s->domain) : SLICE_LIT("_");
+    const slice domain = s->domain.len > 0 ? codec_out_slice(&s->domain) : SLICE_LIT("_");
     slice rest = request, token, stream = SLICE_EMPTY;
     while (codec_subject_token(&rest, &token) && !slice_eq_str(token, "CONSUMER"))
         continue;
     if (codec_subject_token(&rest, &token))
         codec_subject_token(&rest, &stream);
-    hash_name8(text_of(&s->account), hash);
+    hash_name8(codec_out_slice(&s->account), hash);
     const slice parts[] = {domain, slice_make(hash, sizeof hash), stream, consumer.len > 0 ? consumer : rest};
     for (size_t i = 0; i < countof(parts); i++) {
         codec_out_put(reply, parts[i]);
@@ -259,7 +255,7 @@ static void put_reply_subject(const struct sourcing *s, slice request, slice con
 static bool listen_for_answer(struct upstream *in, slice request, struct codec_out *reply)
 {
     const struct sourcing_sink *sink = &in->all->options.sink;
-    slice consumer = text_of(&in->consumer);
+    slice consumer = codec_out_slice(&in->consumer);
     /* The name's random suffix is left out, because permissions cannot name it. */
     if (in->level == LEVEL_PLAIN)
         consumer.len = (size_t)((const uint8_t *)memrchr(consumer.ptr, '_', consumer.len) - consumer.ptr);
@@ -312,10 +308,11 @@ static void send_request(struct upstream *in, int64_t now)
     slice filter = SLICE_EMPTY;
     bool ok = durable || write_request(in, &body, &filter);
     put_request_subject(in, durable ? API_RESET : API_CREATE,
-                        durable || filter.len > 0 ? text_of(&in->consumer) : SLICE_EMPTY, filter, &to);
+                        durable || filter.len > 0 ? codec_out_slice(&in->consumer) : SLICE_EMPTY, filter,
+                        &to);
     if (!durable || !upstream_is_mirror(in))
         put_headers(in, &hdr);
-    ok = ok && listen_for_answer(in, text_of(&to), &reply);
+    ok = ok && listen_for_answer(in, codec_out_slice(&to), &reply);
     const struct stream_message m = {.subject = codec_out_slice(&to),
                                      .reply = codec_out_slice(&reply),
                                      .hdr = codec_out_slice(&hdr),
@@ -376,8 +373,8 @@ static void request_next(struct upstream *in, int64_t now)
     if (in->config->has_consumer)
         codec_out_put(&in->consumer, in->config->consumer.name);
     else
-        source_consumer_name(text_of(&in->all->account), text_of(&in->all->domain), config, in->config,
-                             in->shares_origin, &in->consumer);
+        source_consumer_name(codec_out_slice(&in->all->account), codec_out_slice(&in->all->domain), config,
+                             in->config, in->shares_origin, &in->consumer);
     if (in->check.step == CHECK_PROBE)
         use_plain_level(in);
     send_request(in, now);
@@ -397,8 +394,8 @@ bool upstream_delete_subject(const struct upstream *in, const struct stream_conf
     SCOPED_OUT name = MUST_OUT;
     if (in->config->has_consumer || in->rival.yields)
         return false;
-    source_consumer_name(text_of(&in->all->account), text_of(&in->all->domain), config, in->config,
-                         shares_origin, &name);
+    source_consumer_name(codec_out_slice(&in->all->account), codec_out_slice(&in->all->domain), config,
+                         in->config, shares_origin, &name);
     put_request_subject(in, API_DELETE, codec_out_slice(&name), SLICE_EMPTY, to);
     return true;
 }
@@ -536,8 +533,8 @@ static void watch_rival(struct upstream *in, int64_t now)
     in->answer_tag = upstream_tag(in);
     if (in->rival.yields)
         return;
-    put_request_subject(in, API_INFO, text_of(&in->consumer), SLICE_EMPTY, &to);
-    in->answers = source_request(in->all, text_of(&to), in->answer_tag);
+    put_request_subject(in, API_INFO, codec_out_slice(&in->consumer), SLICE_EMPTY, &to);
+    in->answers = source_request(in->all, codec_out_slice(&to), in->answer_tag);
 }
 
 static void on_request_refused(struct upstream *in, const struct answer *a, int64_t now)
@@ -666,7 +663,7 @@ static bool has_foreign_subjects(const struct upstream *in, const struct answer 
     if (!in->config->has_external || in->config->has_consumer)
         return false;
     const slice deliver = a->config.deliver_subject;
-    slice prefix = text_of(&in->deliver);
+    slice prefix = codec_out_slice(&in->deliver);
     while (prefix.len > 0 && prefix.ptr[prefix.len - 1] != '.')
         prefix.len--;
     return !codec_subject_is_destination(deliver) || !slice_starts(deliver, prefix) ||
@@ -720,7 +717,7 @@ static void attach_to_consumer(struct upstream *in, const struct answer *a, int6
     in->state = UPSTREAM_RUNNING;
     in->at = now; /* check_silence computes the real deadline in the next turn. */
     in->delivery_tag = upstream_tag(in);
-    in->deliveries = sink->subscribe(sink->ctx, text_of(&in->deliver), in->delivery_tag);
+    in->deliveries = sink->subscribe(sink->ctx, codec_out_slice(&in->deliver), in->delivery_tag);
     if (in->deliveries == NULL)
         fail(in, setup_error(in), "insufficient resources", now);
 }

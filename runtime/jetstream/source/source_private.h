@@ -231,8 +231,12 @@ void source_consumer_name(slice account, slice domain, const struct stream_confi
                           const struct stream_source *, bool shares_origin, struct codec_out *);
 /* Appends `subject`, with its prefix $JS.API replaced by the source's external API prefix if it has one. */
 void source_api_subject(const struct stream_source *, slice subject, struct codec_out *);
-/* Takes the text up to the next space from *rest, and that space. */
-slice source_take_word(slice *rest);
+/* Takes the text up to the next separator from *rest, and that separator. */
+slice source_take_until(slice *rest, char separator);
+static inline slice source_take_word(slice *rest)
+{
+    return source_take_until(rest, ' ');
+}
 /* Returns the decimal number, or 0. */
 int64_t source_parse_number(slice text);
 /* Appends 8 random letters and digits. */
@@ -422,6 +426,8 @@ void upstream_diverged(struct upstream *, const char *why, int64_t now);
 void former_origin_record_copied_range(struct upstream *, slice identity);
 /* Erases the source's records of former origins. The result is that of stream_record. */
 bool former_origin_erase_records(const struct sourcing *, slice name);
+/* Reads the FACT_FORMER of that name. A missing fact reads as empty. */
+struct byte_reader former_records(const struct sourcing *, slice name);
 /* The origin was restored from a backup, up to sequence `last`, of the stream that `identity` identifies.
  * This loads the sequence ranges that the source has already copied from that stream, for
  * former_origin_was_msg_copied. `runs` and `marks` are the origin's server runs and rollback markers. */

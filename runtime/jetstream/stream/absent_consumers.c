@@ -118,10 +118,8 @@ bool stream_await_assignments(struct stream *s)
     bool awaits = s->config.retention != RETENTION_LIMITS && s->config.num_replicas > 1;
     for (size_t i = 0; awaits && i < m->count; i++) {
         slice name = m->list[i]->config->durable_name;
-        if (name.len > 0) {
-            buf_uv(&names, name.len);
-            buf_slice(&names, name);
-        }
+        if (name.len > 0)
+            buf_counted(&names, name);
     }
     /* The backup may have the fact of an earlier restore, which an empty value erases. */
     bool ok = !names.failed && forget_restored(s) &&
@@ -144,25 +142,14 @@ bool absent_unassigned_may_need(const struct stream *s, uint64_t seq)
     return f != NULL && seq <= f->as_of;
 }
 
-static bool has_name(slice names, slice name)
-{
-    for (struct byte_reader r = byte_reader_of(names); reader_left(&r) > 0;) {
-        if (slice_eq(take_bytes(&r, take_uv(&r)), name))
-            return true;
-    }
-    return false;
-}
-
 /* Notes that an awaited durable was deleted. It then counts as assigned, because only an assigned consumer
  * can be deleted. */
 static void note_deleted(struct stream *s, slice name)
 {
     const struct fact *f = facts_get(&s->facts, FACT_AWAITED, UNASSIGNED);
     struct byte_buf *deleted = &s->consumer_registry.deleted_early;
-    if (f != NULL && has_name(f->value, name) && !has_name(buf_view(deleted), name)) {
-        buf_uv(deleted, name.len);
-        buf_slice(deleted, name);
-    }
+    if (f != NULL && has_counted(f->value, name) && !has_counted(buf_view(deleted), name))
+        buf_counted(deleted, name);
 }
 
 /* Returns whether the meta group has assigned the durable. Until then, the server that received the backup
@@ -171,7 +158,7 @@ static bool is_assigned(const struct stream *s, slice name)
 {
     const struct stream_consumer *c = registry_find(&s->consumer_registry, name);
     return c != NULL ? c->ops != &stream_consumer_engine || s->config.num_replicas <= 1
-                     : has_name(buf_view(&s->consumer_registry.deleted_early), name);
+                     : has_counted(buf_view(&s->consumer_registry.deleted_early), name);
 }
 
 void absent_note_assignments(struct stream *s)
@@ -186,7 +173,7 @@ void absent_note_assignments(struct stream *s)
     }
     slice missing = SLICE_EMPTY;
     for (struct byte_reader r = byte_reader_of(f->value); missing.len == 0 && reader_left(&r) > 0;) {
-        slice name = take_bytes(&r, take_uv(&r));
+        slice name = take_counted(&r);
         missing = is_assigned(s, name) ? SLICE_EMPTY : name;
     }
     if (m->assignments == ASSIGNMENTS_KNOWN && missing.len > 0 && registry_find(m, missing) == NULL)
@@ -242,11 +229,10 @@ void absent_find_lost(struct stream *s)
     for (const struct fact *f = NULL; (f = facts_next(&s->facts, f)) != NULL;) {
         if (f->kind != FACT_VOLATILE || stream_consumer_find(s, f->name) != NULL)
             continue;
-        buf_uv(names, f->name.len);
-        buf_slice(names, f->name);
+        buf_counted(names, f->name);
     }
     for (struct byte_reader r = byte_reader_of(buf_view(names)); !names->failed && reader_left(&r) > 0;) {
-        slice name = take_bytes(&r, take_uv(&r));
+        slice name = take_counted(&r);
         const struct fact *f = facts_get(&s->facts, FACT_VOLATILE, name);
         SCOPED_BUF value = {0};
         if (fact_number(f) == 0) {
@@ -261,7 +247,7 @@ void absent_find_lost(struct stream *s)
 static bool has_filter_for(const struct fact *f, slice subject)
 {
     for (struct byte_reader r = byte_reader_of(slice_from(f->value, 1)); reader_left(&r) > 0;) {
-        slice filter = take_bytes(&r, take_uv(&r));
+        slice filter = take_counted(&r);
         if (filter.len == 0 || codec_subject_matches(filter, subject))
             return true;
     }
@@ -272,7 +258,7 @@ bool absent_consumer_may_need(const struct stream *s, uint64_t seq, slice subjec
 {
     const struct byte_buf *names = &s->consumer_registry.lost;
     for (struct byte_reader r = byte_reader_of(buf_view(names)); reader_left(&r) > 0;) {
-        const struct fact *f = facts_get(&s->facts, FACT_VOLATILE, take_bytes(&r, take_uv(&r)));
+        const struct fact *f = facts_get(&s->facts, FACT_VOLATILE, take_counted(&r));
         if (f != NULL && fact_number(f) != 0 && seq <= f->as_of && has_filter_for(f, subject))
             return true;
     }

@@ -7,17 +7,7 @@
 
 static bool has_name(const struct byte_buf *names, slice name)
 {
-    for (struct byte_reader r = byte_reader_of(buf_view(names)); !names->failed && reader_left(&r) > 0;) {
-        if (slice_eq(take_bytes(&r, take_uv(&r)), name))
-            return true;
-    }
-    return false;
-}
-
-static void put_name(struct byte_buf *names, slice name)
-{
-    buf_uv(names, name.len);
-    buf_bytes(names, slice_ptr(name), name.len);
+    return !names->failed && has_counted(buf_view(names), name);
 }
 
 bool is_source_consumer_missing(const struct stream *s)
@@ -37,9 +27,9 @@ static void set_awaited_consumer_names(struct stream *s, struct byte_buf due)
     struct awaited_copies *a = &s->awaited_copies;
     struct byte_buf absent = {.failed = due.failed};
     for (struct byte_reader r = byte_reader_of(buf_view(&due)); !due.failed && reader_left(&r) > 0;) {
-        slice name = take_bytes(&r, take_uv(&r));
+        slice name = take_counted(&r);
         if (stream_consumer_find(s, name) == NULL && !has_name(&a->stopped, name))
-            put_name(&absent, name);
+            buf_counted(&absent, name);
     }
     buf_free(&due);
     buf_free(&a->names);
@@ -61,7 +51,7 @@ static void list_direct_consumers(const struct consumer_registry *m, struct byte
         const struct consumer_config *c = m->list[i]->config;
         const uint8_t *dash = c->direct && c->sourcing ? memchr(slice_ptr(c->name), '-', c->name.len) : NULL;
         if (dash != NULL)
-            put_name(due, slice_first(c->name, (size_t)(dash - c->name.ptr)));
+            buf_counted(due, slice_first(c->name, (size_t)(dash - c->name.ptr)));
     }
 }
 
@@ -108,7 +98,7 @@ void awaited_copies_check_new_consumer(struct stream *s, const struct consumer_c
     if (a->stopped.failed) /* The list has lost a name. The stopped mirrors' next probes refill it. */
         buf_free(&a->stopped);
     if (end != NULL && js_metadata_get(&c->metadata, STOPPED_KEY).len > 0)
-        put_name(&a->stopped, name);
+        buf_counted(&a->stopped, name);
     struct byte_buf due = a->names;
     a->names = (struct byte_buf){0};
     set_awaited_consumer_names(s, due);

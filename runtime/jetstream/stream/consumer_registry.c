@@ -173,9 +173,8 @@ struct stream_consumer *stream_consumer_join(struct stream *s, const struct cons
                                              const struct stream_consumer_ops *ops, void *consumer)
 {
     struct consumer_registry *m = &s->consumer_registry;
-    struct stream_consumer **list = must_realloc(m->list, (m->count + 1) * sizeof(struct stream_consumer *));
+    m->list = must_realloc(m->list, (m->count + 1) * sizeof(struct stream_consumer *));
     struct stream_consumer *who = must_malloc(sizeof(*who));
-    m->list = list;
     add_filters(m, config, who);
     *who = (struct stream_consumer){.config = config,
                                     .filter_digest = consumer_config_filter_digest(config),
@@ -195,7 +194,6 @@ struct stream_consumer *stream_consumer_join(struct stream *s, const struct cons
     list_dead_letters(m, who, true);
     s->view.report_removals = report_removals;
     note_invisible_messages(s, who);
-    /* cppcheck-suppress memleak; m holds the list */
     return who;
 }
 

@@ -309,8 +309,6 @@ enum verdict rule_counter(struct incoming *d)
     if (rc != STORE_OK && rc != STORE_NOT_FOUND && rc != STORE_EOF)
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(rc));
     struct origins o = {.arena = arena_new(0)};
-    if (o.arena == NULL)
-        return refuse_no_memory(d);
     enum verdict v = count(d, rc == STORE_OK ? &last : NULL, &o);
     if (arena_failed(o.arena))
         v = refuse_no_memory(d);

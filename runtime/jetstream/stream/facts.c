@@ -159,18 +159,16 @@ void fact_write(struct byte_buf *out, const struct fact *f)
 {
     buf_u8(out, (uint8_t)f->kind);
     buf_uv(out, f->as_of);
-    buf_uv(out, f->name.len);
-    buf_slice(out, f->name);
-    buf_uv(out, f->value.len);
-    buf_slice(out, f->value);
+    buf_counted(out, f->name);
+    buf_counted(out, f->value);
 }
 
 struct fact fact_read(struct byte_reader *r)
 {
     struct fact f = {.kind = (enum fact_kind)take_u8(r)};
     f.as_of = take_uv(r);
-    f.name = take_bytes(r, take_uv(r));
-    f.value = take_bytes(r, take_uv(r));
+    f.name = take_counted(r);
+    f.value = take_counted(r);
     return f;
 }
 

@@ -154,7 +154,7 @@ enum store_rc stream_apply_fact(struct stream *s, slice data, uint64_t as_of)
 
 bool stream_record(struct stream *s, enum fact_kind kind, slice name, slice value)
 {
-    struct byte_buf data = {0};
+    SCOPED_BUF data = {0};
     if (!s->leads || s->rewound)
         return false;
     fact_write(&data, &(struct fact){kind, name, value, 0});
@@ -162,7 +162,6 @@ bool stream_record(struct stream *s, enum fact_kind kind, slice name, slice valu
     bool done =
         !data.failed && (is_replicated(s) ? s->options.log.propose(s->options.log.ctx, &e)
                                           : stream_apply_fact(s, e.message.data, stream_last(s)) == STORE_OK);
-    buf_free(&data);
     if (done)
         stream_wake(s, STREAM_NOW);
     return done;
@@ -398,7 +397,7 @@ bool stream_history_read(struct stream *s, slice bytes, uint64_t last)
         return true;
     }
     bool lost = take_u8(&r) != 0;
-    slice last_id = take_bytes(&r, take_uv(&r));
+    slice last_id = take_counted(&r);
     if (r.bad)
         return false;
     out_set(&s->last_id, last_id);

@@ -13,8 +13,7 @@ bool record_fact_for_redriven_copy(struct incoming *d)
     uint8_t name[UV_MAX_BYTES];
     if (consumer.len == 0 || d->s->config.retention == RETENTION_WORKQUEUE)
         return true;
-    buf_uv(&value, consumer.len);
-    buf_slice(&value, consumer);
+    buf_counted(&value, consumer);
     buf_slice(&value, d->subject);
     return !value.failed &&
            history_note(d, FACT_REDRIVEN, slice_make(name, put_uv(name, d->seq)), buf_view(&value));
@@ -37,7 +36,7 @@ slice redriven_copy_get_consumer_name(const struct stream *s, uint64_t seq)
 {
     const struct fact *f = fact_of(s, seq);
     struct byte_reader r = byte_reader_of(f != NULL ? f->value : SLICE_EMPTY);
-    return f != NULL ? take_bytes(&r, take_uv(&r)) : SLICE_EMPTY;
+    return f != NULL ? take_counted(&r) : SLICE_EMPTY;
 }
 
 bool redriven_copy_fact_is_obsolete(struct stream *s, const struct fact *f)
@@ -52,7 +51,7 @@ static bool report(struct stream *s, const struct fact *f, consumer_copy_fn *fn,
     if (f == NULL || redriven_copy_fact_is_obsolete(s, f))
         return true;
     struct byte_reader r = byte_reader_of(f->value);
-    slice consumer = take_bytes(&r, take_uv(&r)), subject = take_bytes(&r, reader_left(&r));
+    slice consumer = take_counted(&r), subject = take_bytes(&r, reader_left(&r));
     return r.bad || fn(ctx, sequence_of(f), consumer, subject);
 }
 
@@ -106,7 +105,7 @@ static enum store_rc swap_redriven_seqs_for_originals(struct stream *s, struct s
         if (f == NULL)
             continue;
         struct byte_reader r = byte_reader_of(f->value);
-        (void)take_bytes(&r, take_uv(&r));
+        (void)take_counted(&r);
         const slice subject = take_bytes(&r, reader_left(&r));
         enum store_rc rc = store_load(s->store, seq, &m);
         if (rc == STORE_OK)

@@ -15,11 +15,6 @@ static slice take_through(slice *rest, char end)
     return part;
 }
 
-static bool begins(slice line, const char *prefix)
-{
-    return slice_starts(line, slice_str(prefix));
-}
-
 /* Returns the offset of the headers that the last republish appended, or 0 if there are none. */
 static size_t find_appended(slice hdr)
 {
@@ -30,7 +25,7 @@ static size_t find_appended(slice hdr)
     size_t found = 0;
     for (slice rest = hdr; rest.len >= least; take_through(&rest, '\n')) {
         size_t matched = 0;
-        for (slice lines = rest; matched < count && begins(lines, names[matched]); matched++)
+        for (slice lines = rest; matched < count && slice_starts(lines, slice_str(names[matched])); matched++)
             take_through(&lines, '\n');
         if (matched == count)
             found = hdr.len - rest.len;

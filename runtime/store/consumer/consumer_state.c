@@ -79,14 +79,12 @@ static bool is_exhaustion(const struct consumer_state *s, const struct consumer_
 }
 
 /* A redelivery counts up redelivered; an exhausted message is no longer pending. */
-static enum store_rc count_redelivery(struct consumer_state *s, const struct consumer_delivery *d,
-                                      bool exhausted)
+static void count_redelivery(struct consumer_state *s, const struct consumer_delivery *d, bool exhausted)
 {
     struct seqmap_entry *r = seqmap_put(&s->redelivered, d->sseq);
     raise_to(&r->a, d->count - 1);
     if (exhausted)
         remove_pending(s, d->sseq);
-    return STORE_OK;
 }
 
 /* Without acknowledgements the floor goes along with what is delivered. */
@@ -101,7 +99,7 @@ static void move_both(struct consumer_state *s, const struct consumer_delivery *
 /* An exhausted message is delivered again, because max_deliver was raised. It becomes pending, and the floor
  * steps back below it. It takes the consumer sequence of the next pending message, so that those of pending
  * messages keep rising with their stream sequences. */
-static enum store_rc revive(struct consumer_state *s, const struct consumer_delivery *d)
+static void revive(struct consumer_state *s, const struct consumer_delivery *d)
 {
     const struct seqmap_entry *above = seqmap_after(&s->pending, d->sseq);
     uint64_t dseq = above != NULL ? above->a : d->dseq;
@@ -110,7 +108,6 @@ static enum store_rc revive(struct consumer_state *s, const struct consumer_deli
     set_time(s, e, d->ts);
     if (s->floor.stream >= d->sseq)
         s->floor.stream = d->sseq - 1;
-    return STORE_OK;
 }
 
 static bool is_revival(const struct consumer_state *s, const struct consumer_delivery *d)
@@ -143,8 +140,8 @@ enum store_rc consumer_state_delivered(struct consumer_state *s, const struct co
         /* A redelivery keeps the consumer sequence of the first delivery. */
         if (e != NULL)
             set_time(s, e, d->ts);
-        else if ((is_revival(s, d) || d->ts == CONSUMER_REDRIVING) && revive(s, d) != STORE_OK)
-            return STORE_NO_MEMORY;
+        else if (is_revival(s, d) || d->ts == CONSUMER_REDRIVING)
+            revive(s, d);
         if (d->ts == CONSUMER_REDRIVING) /* its deliveries count from 1 again */
             seqmap_remove(&s->redelivered, d->sseq);
     } else {
@@ -157,7 +154,9 @@ enum store_rc consumer_state_delivered(struct consumer_state *s, const struct co
     if (!consumer_is_mark(d->ts))
         raise_to(&s->delivered.consumer, d->dseq);
     raise_to(&s->delivered.stream, d->sseq);
-    return d->count > 1 ? count_redelivery(s, d, exhausted) : STORE_OK;
+    if (d->count > 1)
+        count_redelivery(s, d, exhausted);
+    return STORE_OK;
 }
 
 /* An entry of a version 1 file has no consumer sequence: it holds the floor where it is. */

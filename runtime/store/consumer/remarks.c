@@ -120,8 +120,7 @@ void remark_write(struct byte_buf *out, const struct remark *r)
     buf_uv(out, r->key);
     buf_uv(out, r->a);
     buf_sv(out, r->b);
-    buf_uv(out, r->text.len);
-    buf_slice(out, r->text);
+    buf_counted(out, r->text);
 }
 
 struct remark remark_read(struct byte_reader *in)
@@ -130,7 +129,7 @@ struct remark remark_read(struct byte_reader *in)
     r.key = take_uv(in);
     r.a = take_uv(in);
     r.b = take_sv(in);
-    r.text = take_bytes(in, take_uv(in));
+    r.text = take_counted(in);
     return r;
 }
 

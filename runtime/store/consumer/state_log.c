@@ -167,18 +167,16 @@ static bool next_record(struct state_log *log, slice file, slice *body)
     return true;
 }
 
-static enum store_rc take_value(struct seqmap *map, uint64_t seq, bool is_set, bool has_time,
-                                struct byte_reader *r)
+static void take_value(struct seqmap *map, uint64_t seq, bool is_set, bool has_time, struct byte_reader *r)
 {
     if (!is_set) {
         seqmap_remove(map, seq);
-        return STORE_OK;
+        return;
     }
     struct seqmap_entry *e = seqmap_put(map, seq);
     e->a = take_uv(r);
     if (has_time)
         e->b = (int64_t)((uint64_t)take_sv(r) * (uint64_t)NS_PER_SECOND);
-    return STORE_OK;
 }
 
 static enum store_rc apply_changes(struct consumer_state *s, slice body)
@@ -203,9 +201,11 @@ static enum store_rc apply_changes(struct consumer_state *s, slice body)
         uint8_t flags = take_u8(&r);
         for (int i = 0; flags == IS_CARRIER && i < CARRIER_BYTES; i++)
             buf_u8(&remarks, (uint8_t)(seq >> 8 * i));
-        rc = seq == 0 ? STORE_BAD_STATE : take_value(&s->pending, seq, flags & IS_PENDING, true, &r);
-        if (rc == STORE_OK)
-            rc = take_value(&s->redelivered, seq, flags & IS_REDELIVERED, false, &r);
+        rc = seq == 0 ? STORE_BAD_STATE : STORE_OK;
+        if (rc == STORE_OK) {
+            take_value(&s->pending, seq, flags & IS_PENDING, true, &r);
+            take_value(&s->redelivered, seq, flags & IS_REDELIVERED, false, &r);
+        }
         remarks_end(&s->remarks, seq, seq, &s->pending);
     }
     if (rc == STORE_OK)
@@ -295,12 +295,6 @@ static enum store_rc load_from_file_or_log(const struct crypt_key *key, slice fi
     return STORE_OK;
 }
 
-static enum store_rc read_named(struct disk *d, const char *dir, const char *name, struct byte_buf *out)
-{
-    char path[DISK_PATH_MAX];
-    return files_path(path, dir, name) ? files_read(d, path, FILE_MAX, out) : STORE_INVALID;
-}
-
 /* Replaces the state by that of o.next, if that file continues the version that was found. */
 static enum store_rc read_next(const struct crypt_key *key, slice next, struct consumer_state *s,
                                struct state_found *found)
@@ -334,7 +328,8 @@ static enum store_rc load(struct disk *d, const char *dir, const struct crypt_ke
     enum store_rc rc = STORE_OK;
     *found = (struct state_found){0};
     for (size_t i = 0; rc == STORE_OK && i < FILES; i++) {
-        rc = read_named(d, dir, names[i], &bytes[i]);
+        char path[DISK_PATH_MAX];
+        rc = files_path(path, dir, names[i]) ? files_read(d, path, FILE_MAX, &bytes[i]) : STORE_INVALID;
         has[i] = rc == STORE_OK;
         rc = rc == STORE_NOT_FOUND ? STORE_OK : rc;
     }

@@ -5,7 +5,8 @@
  * them.
  *
  * A byte_buf appends; when memory runs out it sets `failed` and ignores what follows. Numbers are little
- * endian; "uv" is an unsigned base-128 varint of at most 10 bytes, "sv" a zigzag one. */
+ * endian; "uv" is an unsigned base-128 varint of at most 10 bytes, "sv" a zigzag one. A "counted" string
+ * follows its length as a uv. */
 #ifndef STORE_FORMAT_BYTES_H
 #define STORE_FORMAT_BYTES_H
 
@@ -137,6 +138,19 @@ static inline int64_t take_sv(struct byte_reader *r)
 {
     return unzigzag(take_uv(r));
 }
+static inline slice take_counted(struct byte_reader *r)
+{
+    return take_bytes(r, take_uv(r));
+}
+/* Returns whether a list of counted strings contains `item`. */
+static inline bool has_counted(slice list, slice item)
+{
+    for (struct byte_reader r = byte_reader_of(list); reader_left(&r) > 0;) {
+        if (slice_eq(take_counted(&r), item))
+            return true;
+    }
+    return false;
+}
 
 struct byte_buf {
     uint8_t *ptr;
@@ -207,6 +221,11 @@ static inline void buf_uv(struct byte_buf *b, uint64_t v)
 static inline void buf_sv(struct byte_buf *b, int64_t v)
 {
     buf_uv(b, zigzag(v));
+}
+static inline void buf_counted(struct byte_buf *b, slice s)
+{
+    buf_uv(b, s.len);
+    buf_slice(b, s);
 }
 static inline slice buf_view(const struct byte_buf *b)
 {

@@ -19,8 +19,7 @@ void index_put_head(struct byte_buf *b, const struct index_head *h)
 
 void index_put_subject(struct byte_buf *b, const struct index_subject *s)
 {
-    buf_uv(b, s->subject.len);
-    buf_slice(b, s->subject);
+    buf_counted(b, s->subject);
     buf_uv(b, s->msgs);
     buf_uv(b, s->first_block);
     buf_uv(b, s->last_block);

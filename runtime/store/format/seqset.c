@@ -45,18 +45,13 @@ static struct seqset_node *find(const struct seqset *s, uint64_t seq)
     return i < s->node_count && s->nodes[i]->base == base ? s->nodes[i] : NULL;
 }
 
-static void make_room(struct seqset *s)
-{
-    ARRAY_MUST_RESERVE(s->nodes, s->node_cap, s->node_count + 1, 4);
-}
-
 static struct seqset_node *find_or_make(struct seqset *s, uint64_t seq)
 {
     uint64_t base = base_of(seq);
     size_t i = lower_bound(s, base);
     if (i < s->node_count && s->nodes[i]->base == base)
         return s->nodes[i];
-    make_room(s);
+    ARRAY_MUST_RESERVE(s->nodes, s->node_cap, s->node_count + 1, 4);
     struct seqset_node *n = must_calloc(1, sizeof *n);
     n->base = base;
     memmove(&s->nodes[i + 1], &s->nodes[i], (s->node_count - i) * sizeof s->nodes[0]);

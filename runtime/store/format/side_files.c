@@ -50,9 +50,9 @@ enum side_fault side_get_source(struct side_reader *r, struct source_entry *e)
 {
     if (begin(r) == SIDE_END)
         return SIDE_END;
-    e->name = take_bytes(&r->in, take_uv(&r->in));
+    e->name = take_counted(&r->in);
     e->seq = take_uv(&r->in);
-    e->identity = take_bytes(&r->in, take_uv(&r->in));
+    e->identity = take_counted(&r->in);
     return finish(r);
 }
 
@@ -79,9 +79,7 @@ void side_put_schedule(struct byte_buf *b, slice subject, int64_t next_ns, uint6
 
 void side_put_source(struct byte_buf *b, const struct source_entry *e)
 {
-    buf_uv(b, e->name.len);
-    buf_slice(b, e->name);
+    buf_counted(b, e->name);
     buf_uv(b, e->seq);
-    buf_uv(b, e->identity.len);
-    buf_slice(b, e->identity);
+    buf_counted(b, e->identity);
 }

@@ -9,16 +9,6 @@
 #define WAITING_NS   INT64_C(5000000)
 #define SWEEP_MIN    1024
 
-static bool over(int64_t limit, uint64_t value)
-{
-    return limit > 0 && value > (uint64_t)limit;
-}
-
-static bool reached(int64_t limit, uint64_t value)
-{
-    return limit > 0 && value >= (uint64_t)limit;
-}
-
 /* ---- numbers and bytes ---- */
 
 enum store_rc mem_check_new(struct mem_store *ms, const struct store_append *a, uint64_t size)
@@ -29,12 +19,12 @@ enum store_rc mem_check_new(struct mem_store *ms, const struct store_append *a, 
     const struct subject_entry *e = NULL;
     if (l->max_per_subject > 0 && ms->subjects != NULL && a->subject.len > 0)
         e = subject_index_find(ms->subjects, a->subject);
-    bool subject_full = e != NULL && reached(l->max_per_subject, e->msgs);
+    bool subject_full = e != NULL && reaches_limit(l->max_per_subject, e->msgs);
     if (subject_full && l->discard_new_per_subject && !a->rollup)
         return STORE_MAX_PER_SUBJECT;
-    if (reached(l->max_msgs, ms->msgs) && !subject_full)
+    if (reaches_limit(l->max_msgs, ms->msgs) && !subject_full)
         return STORE_MAX_MSGS;
-    if (over(l->max_bytes, ms->bytes + size) &&
+    if (exceeds_limit(l->max_bytes, ms->bytes + size) &&
         (!subject_full || mem_size(pages_get(&ms->pages, e->first)) < size))
         return STORE_MAX_BYTES;
     return STORE_OK;
@@ -43,7 +33,7 @@ enum store_rc mem_check_new(struct mem_store *ms, const struct store_append *a, 
 static bool over_totals(const struct mem_store *ms)
 {
     return ms->limits.discard == STORE_DISCARD_OLD && ms->msgs > 0 &&
-           (over(ms->limits.max_msgs, ms->msgs) || over(ms->limits.max_bytes, ms->bytes));
+           (exceeds_limit(ms->limits.max_msgs, ms->msgs) || exceeds_limit(ms->limits.max_bytes, ms->bytes));
 }
 
 void mem_enforce(struct mem_store *ms)
@@ -54,7 +44,7 @@ void mem_enforce(struct mem_store *ms)
 
 static void trim_subject(struct mem_store *ms, uint64_t oldest, uint64_t msgs)
 {
-    for (uint64_t seq = oldest, newer; over(ms->limits.max_per_subject, msgs); seq = newer, msgs--) {
+    for (uint64_t seq = oldest, newer; exceeds_limit(ms->limits.max_per_subject, msgs); seq = newer, msgs--) {
         newer = pages_get(&ms->pages, seq)->newer;
         mem_remove_message(ms, seq, false);
     }
@@ -81,7 +71,7 @@ bool mem_apply_limits(struct mem_store *ms, size_t budget)
             return true;
         const struct subject_entry *e =
             subject_index_find(ms->subjects, mem_subject(pages_get(&ms->pages, seq)));
-        if (e != NULL && over(ms->limits.max_per_subject, e->msgs))
+        if (e != NULL && exceeds_limit(ms->limits.max_per_subject, e->msgs))
             mem_remove_message(ms, seq, false);
         ms->subjects_due = seq + 1;
     }
@@ -168,13 +158,13 @@ static bool subject_expired(struct mem_store *ms, slice subject)
 }
 
 /* The message leaves: removed, or with subject delete markers handed to the owner. */
-static enum store_rc let_go(struct check *c, uint64_t seq, enum store_expire_why why)
+static void let_go(struct check *c, uint64_t seq, enum store_expire_why why)
 {
     struct mem_store *ms = c->ms;
     c->left--;
     if (ms->limits.marker_ttl_ns <= 0) {
         mem_remove_message(ms, seq, false);
-        return STORE_OK;
+        return;
     }
     bool repeated = is_handed_up(ms, seq);
     struct seqmap_entry *handed = seqmap_put(&ms->handed_up, seq);
@@ -186,15 +176,13 @@ static enum store_rc let_go(struct check *c, uint64_t seq, enum store_expire_why
     if (ms->hooks.expired != NULL)
         ms->hooks.expired(ms->hooks.ctx, &msg, why, last);
     due_at(c, c->now + HAND_AGAIN);
-    return STORE_OK;
 }
 
 /* Removes from the front, up to the end of the range or else the first message that is too young. */
-static enum store_rc expire_age(struct check *c, struct store_age_range *range)
+static void expire_age(struct check *c, struct store_age_range *range)
 {
     struct mem_store *ms = c->ms;
     int64_t age = ms->limits.max_age_ns, cutoff = c->now < INT64_MIN + age ? INT64_MIN : c->now - age;
-    enum store_rc rc = STORE_OK;
     bool markers = ms->limits.marker_ttl_ns > 0, passed = false;
     uint64_t spared = ms->hooks.spared_from != NULL ? ms->hooks.spared_from(ms->hooks.ctx) : UINT64_MAX;
     size_t waiting = 0;
@@ -204,12 +192,11 @@ static enum store_rc expire_age(struct check *c, struct store_age_range *range)
         passed = true;
         due_at(c, c->now); /* the call that skipped the young messages knew when they are due */
     }
-    for (; rc == STORE_OK && c->left > 0 && waiting < WAITING_MAX && pages_next(&ms->pages, seq, &seq);
-         seq++) {
+    for (; c->left > 0 && waiting < WAITING_MAX && pages_next(&ms->pages, seq, &seq); seq++) {
         const struct mem_msg *m = pages_get(&ms->pages, seq);
         if (range == NULL ? m->ts > cutoff || seq >= spared : seq >= range->below) {
             due_at(c, time_after(m->ts, age));
-            return STORE_OK;
+            return;
         }
         if (range != NULL && m->ts > cutoff) {
             due_at(c, time_after(m->ts, age));
@@ -226,36 +213,33 @@ static enum store_rc expire_age(struct check *c, struct store_age_range *range)
         if (handed_lately(c, seq))
             waiting++;
         else
-            rc = let_go(c, seq, STORE_EXPIRED_AGE);
+            let_go(c, seq, STORE_EXPIRED_AGE);
     }
     if (c->left == 0 || waiting >= WAITING_MAX)
         c->resume = c->left == 0 ? c->now : c->now + WAITING_NS;
-    return rc;
 }
 
-static enum store_rc expire_ttl(struct check *c)
+static void expire_ttl(struct check *c)
 {
     struct mem_store *ms = c->ms;
     while (ms->ttl.count > 0 && ms->ttl.items[0].at <= c->now) {
         uint64_t seq = ms->ttl.items[0].seq;
         if (c->left == 0) {
             c->resume = c->now;
-            return STORE_OK;
+            return;
         }
         due_heap_pop(&ms->ttl);
         due_heap_shrink(&ms->ttl);
         if (!is_live(ms, seq))
             continue;
-        enum store_rc rc = handed_lately(c, seq) ? STORE_OK : let_go(c, seq, STORE_EXPIRED_TTL);
-        if (rc != STORE_OK)
-            return rc;
+        if (!handed_lately(c, seq))
+            let_go(c, seq, STORE_EXPIRED_TTL);
         if (ms->limits.marker_ttl_ns > 0)
             (void)due_heap_push(
                 &ms->ttl, (struct due){c->now + HAND_AGAIN, seq}); /* in the room of the one just taken */
     }
     if (ms->ttl.count > 0)
         due_at(c, ms->ttl.items[0].at);
-    return STORE_OK;
 }
 
 uint64_t mem_age_bound(struct store *s, int64_t cutoff)
@@ -273,9 +257,10 @@ enum store_rc mem_expire(struct store *s, int64_t now, struct store_age_range *r
     if (mem_apply_limits(ms, max))
         return STORE_OK;
     struct check c = {.ms = ms, .now = now, .left = max, .due = STORE_TIME_NONE, .resume = STORE_TIME_NONE};
-    enum store_rc rc = ms->limits.max_age_ns > 0 ? expire_age(&c, range) : STORE_OK;
-    if (rc == STORE_OK && ms->limits.allow_ttl)
-        rc = expire_ttl(&c);
+    if (ms->limits.max_age_ns > 0)
+        expire_age(&c, range);
+    if (ms->limits.allow_ttl)
+        expire_ttl(&c);
     if (ms->msgs == 0)
         seqmap_free(&ms->handed_up);
     *next_due = c.due;
@@ -283,7 +268,7 @@ enum store_rc mem_expire(struct store *s, int64_t now, struct store_age_range *r
         *next_due = now + CHECK_MIN_NS;
     if (c.resume != STORE_TIME_NONE)
         *next_due = c.resume;
-    return rc;
+    return STORE_OK;
 }
 
 /* ---- new limits ---- */

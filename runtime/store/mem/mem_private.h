@@ -16,6 +16,7 @@
 #include "base/due_heap.h"
 #include "store/mem/mem_pages.h"
 #include "store/mem_store.h"
+#include "store/subject_filter.h"
 #include "store/subject_index.h"
 #include "store/work.h"
 
@@ -63,14 +64,7 @@ static inline void mem_message(const struct mem_msg *m, uint64_t seq, struct sto
     *out = (struct store_msg){seq, m->ts, mem_subject(m), mem_hdr(m), mem_msg_data(m)};
 }
 
-/* A filter made ready. */
-struct mem_filter {
-    enum { MEM_NOTHING, MEM_ALL, MEM_LITERAL, MEM_SET } kind;
-    slice literal;
-    struct store_filter set;
-};
-struct mem_filter mem_filter_of(const struct mem_store *, struct store_filter);
-bool mem_filter_takes(const struct mem_filter *, slice subject);
+struct matcher mem_filter_of(const struct mem_store *, struct store_filter);
 
 /* A subject's messages on both sides of a sequence; sequences are 0 when there are none. */
 struct mem_split {

@@ -96,11 +96,11 @@ static bool count_subject(void *ctx, slice, struct subject_entry *e)
     return true;
 }
 
-static uint64_t count_subjects(struct mem_store *ms, const struct mem_filter *f, uint64_t from,
+static uint64_t count_subjects(struct mem_store *ms, const struct matcher *f, uint64_t from,
                                subject_index_fn fn)
 {
     struct count c = {.ms = ms, .from = from};
-    if (f->kind == MEM_LITERAL) {
+    if (f->kind == MATCH_LITERAL) {
         struct subject_entry *e = subject_index_find(ms->subjects, f->literal);
         if (e != NULL)
             (void)fn(&c, f->literal, e);
@@ -111,24 +111,23 @@ static uint64_t count_subjects(struct mem_store *ms, const struct mem_filter *f,
 }
 
 /* One by one. */
-static uint64_t count_messages(struct mem_store *ms, const struct mem_filter *f, uint64_t first,
-                               uint64_t last)
+static uint64_t count_messages(struct mem_store *ms, const struct matcher *f, uint64_t first, uint64_t last)
 {
     uint64_t n = 0;
     for (uint64_t seq = first; pages_next(&ms->pages, seq, &seq) && seq <= last; seq++)
-        n += mem_filter_takes(f, mem_subject(pages_get(&ms->pages, seq)));
+        n += matcher_matches(f, mem_subject(pages_get(&ms->pages, seq)));
     return n;
 }
 
 /* Matches at or above `from`: the messages on the shorter side one by one, or subject by subject when those
  * are fewer. */
-static uint64_t count_from(struct mem_store *ms, const struct mem_filter *f, uint64_t from)
+static uint64_t count_from(struct mem_store *ms, const struct matcher *f, uint64_t from)
 {
     uint64_t tail = from <= ms->first ? ms->msgs : pages_count(&ms->pages, from, ms->last);
     uint64_t head = ms->msgs - tail, total, subjects;
-    if (f->kind == MEM_ALL)
+    if (f->kind == MATCH_ALL)
         return tail;
-    if (f->kind == MEM_LITERAL)
+    if (f->kind == MATCH_LITERAL)
         return count_subjects(ms, f, from, count_subject);
     if (head > 0 && (tail < head ? tail : head) > subject_index_count(ms->subjects))
         return count_subjects(ms, f, from, count_subject);
@@ -139,17 +138,17 @@ static uint64_t count_from(struct mem_store *ms, const struct mem_filter *f, uin
 }
 
 /* Returns STORE_OK with either the count, or a work that walks the shorter side in steps. */
-static enum store_rc plan(struct mem_store *ms, const struct mem_filter *f, struct store_filter filter,
+static enum store_rc plan(struct mem_store *ms, const struct matcher *f, struct store_filter filter,
                           uint64_t from, size_t budget, struct store_cursor *c)
 {
     uint64_t tail = from <= ms->first ? ms->msgs : pages_count(&ms->pages, from, ms->last);
     uint64_t head = ms->msgs - tail;
-    bool needs_total = c->work != NULL || (f->kind == MEM_SET && head <= tail);
+    bool needs_total = c->work != NULL || (f->kind == MATCH_SET && head <= tail);
     enum store_rc rc =
         needs_total ? work_sum(&ms->works, ms->subjects, filter, ms->last, budget, c) : STORE_OK;
     if (rc != STORE_OK)
         return rc;
-    if (c->work == NULL && (f->kind == MEM_ALL || head <= budget || tail <= budget)) {
+    if (c->work == NULL && (f->kind == MATCH_ALL || head <= budget || tail <= budget)) {
         c->count = count_from(ms, f, from);
         return STORE_OK;
     }
@@ -161,12 +160,12 @@ static enum store_rc plan(struct mem_store *ms, const struct mem_filter *f, stru
 
 static enum store_rc walk_on(struct mem_store *ms, struct store_work *w, size_t budget, uint64_t *count)
 {
-    struct mem_filter f = mem_filter_of(ms, w->filter);
+    struct matcher f = mem_filter_of(ms, w->filter);
     for (; pages_next(&ms->pages, w->at, &w->at) && w->at <= w->last; w->at++, budget--) {
         if (budget == 0)
             return STORE_MORE;
         turn_spend(1);
-        w->found += mem_filter_takes(&f, mem_subject(pages_get(&ms->pages, w->at)));
+        w->found += matcher_matches(&f, mem_subject(pages_get(&ms->pages, w->at)));
     }
     *count = w->leave_out ? work_total(w, ms->subjects, w->filter) - w->found : w->found;
     return STORE_OK;
@@ -179,10 +178,10 @@ enum store_rc mem_pending(struct store *s, struct store_filter filter, uint64_t 
     if (c->work != NULL && c->work->stale)
         work_end(&ms->works, c);
     if (work_is_unplanned(c)) {
-        struct mem_filter f = mem_filter_of(ms, filter);
+        struct matcher f = mem_filter_of(ms, filter);
         enum store_rc rc = STORE_OK;
         c->count = 0;
-        if (c->work == NULL && (ms->msgs == 0 || from > ms->last || f.kind == MEM_NOTHING))
+        if (c->work == NULL && (ms->msgs == 0 || from > ms->last || f.kind == MATCH_NOTHING))
             return STORE_OK;
         if (last_per_subject)
             c->count = ms->subjects != NULL ? count_subjects(ms, &f, from, count_last) : 0;

@@ -7,9 +7,9 @@
 #define NEAR       256
 #define BATCH_LOOK 4096
 
-struct mem_filter mem_filter_of(const struct mem_store *ms, struct store_filter f)
+struct matcher mem_filter_of(const struct mem_store *ms, struct store_filter f)
 {
-    struct mem_filter all = {.kind = MEM_ALL};
+    struct matcher all = {.kind = MATCH_ALL};
     if (f.count == 0)
         return all;
     for (size_t i = 0; f.index == NULL && i < f.count; i++) {
@@ -17,25 +17,10 @@ struct mem_filter mem_filter_of(const struct mem_store *ms, struct store_filter 
             return all;
     }
     if (ms->subjects == NULL)
-        return (struct mem_filter){.kind = MEM_NOTHING};
+        return (struct matcher){.kind = MATCH_NOTHING};
     if (f.count == 1 && !store_subject_has_wildcard(f.subjects[0]))
-        return (struct mem_filter){.kind = MEM_LITERAL, .literal = f.subjects[0]};
-    return (struct mem_filter){.kind = MEM_SET, .set = f};
-}
-
-bool mem_filter_takes(const struct mem_filter *f, slice subject)
-{
-    switch (f->kind) {
-    case MEM_NOTHING:
-        return false;
-    case MEM_ALL:
-        return true;
-    case MEM_LITERAL:
-        return slice_eq(subject, f->literal);
-    case MEM_SET:
-        break;
-    }
-    return store_filter_matches(f->set, subject);
+        return (struct matcher){.kind = MATCH_LITERAL, .literal = f.subjects[0]};
+    return (struct matcher){.kind = MATCH_SET, .set = f};
 }
 
 /* From both ends at once: the shorter way decides the cost. */
@@ -81,19 +66,19 @@ enum store_rc mem_subject_at(struct store *s, uint64_t seq, slice *subject)
 
 /* Returns how many more messages to examine before the subject index is used: as many as the index would
  * visit subjects, so that the wrong choice only doubles the work. */
-static uint64_t index_cost(const struct mem_store *ms, const struct mem_filter *f)
+static uint64_t index_cost(const struct mem_store *ms, const struct matcher *f)
 {
-    return f->kind == MEM_SET ? subject_index_cost(ms->subjects, f->set.subjects, f->set.count, false) : 0;
+    return f->kind == MATCH_SET ? subject_index_cost(ms->subjects, f->set.subjects, f->set.count, false) : 0;
 }
 
 /* Look at up to `look` messages from `from` on: STORE_NOT_FOUND when there are more behind, with *from there.
  */
-static enum store_rc look_up(struct mem_store *ms, const struct mem_filter *f, uint64_t *from, uint64_t look,
+static enum store_rc look_up(struct mem_store *ms, const struct matcher *f, uint64_t *from, uint64_t look,
                              struct store_msg *out)
 {
     for (; look > 0 && pages_next(&ms->pages, *from, from); look--, ++*from) {
         const struct mem_msg *m = pages_get(&ms->pages, *from);
-        if (mem_filter_takes(f, mem_subject(m))) {
+        if (matcher_matches(f, mem_subject(m))) {
             mem_message(m, *from, out);
             return STORE_OK;
         }
@@ -101,12 +86,12 @@ static enum store_rc look_up(struct mem_store *ms, const struct mem_filter *f, u
     return look > 0 ? STORE_EOF : STORE_NOT_FOUND;
 }
 
-static enum store_rc look_down(struct mem_store *ms, const struct mem_filter *f, uint64_t *from,
-                               uint64_t look, struct store_msg *out)
+static enum store_rc look_down(struct mem_store *ms, const struct matcher *f, uint64_t *from, uint64_t look,
+                               struct store_msg *out)
 {
     for (; look > 0 && pages_prev(&ms->pages, *from, from); look--, --*from) {
         const struct mem_msg *m = pages_get(&ms->pages, *from);
-        if (mem_filter_takes(f, mem_subject(m))) {
+        if (matcher_matches(f, mem_subject(m))) {
             mem_message(m, *from, out);
             return STORE_OK;
         }
@@ -143,12 +128,12 @@ static bool nearest_below(void *ctx, slice, struct subject_entry *e)
 }
 
 /* By the subject index, when no match is near. */
-static enum store_rc seek(struct mem_store *ms, const struct mem_filter *f, uint64_t from,
-                          subject_index_fn fn, struct store_msg *out)
+static enum store_rc seek(struct mem_store *ms, const struct matcher *f, uint64_t from, subject_index_fn fn,
+                          struct store_msg *out)
 {
     TURN_EXEMPT(); /* Reads of a memory store cannot be resumed. The filter's prefix bounds it. */
     struct nearest n = {.ms = ms, .from = from};
-    if (f->kind == MEM_LITERAL) {
+    if (f->kind == MATCH_LITERAL) {
         struct subject_entry *e = subject_index_find(ms->subjects, f->literal);
         if (e != NULL)
             (void)fn(&n, f->literal, e);
@@ -162,8 +147,8 @@ enum store_rc mem_next(struct store *s, struct store_filter filter, uint64_t fro
                        uint64_t *skip)
 {
     struct mem_store *ms = mem_of(s);
-    struct mem_filter f = mem_filter_of(ms, filter);
-    enum store_rc rc = f.kind == MEM_NOTHING ? STORE_EOF : look_up(ms, &f, &from, NEAR, m);
+    struct matcher f = mem_filter_of(ms, filter);
+    enum store_rc rc = f.kind == MATCH_NOTHING ? STORE_EOF : look_up(ms, &f, &from, NEAR, m);
     if (rc == STORE_NOT_FOUND)
         rc = look_up(ms, &f, &from, index_cost(ms, &f), m);
     if (rc == STORE_NOT_FOUND)
@@ -177,10 +162,10 @@ enum store_rc mem_prev(struct store *s, struct store_filter filter, uint64_t fro
                        uint64_t *skip)
 {
     struct mem_store *ms = mem_of(s);
-    struct mem_filter f = mem_filter_of(ms, filter);
+    struct matcher f = mem_filter_of(ms, filter);
     if (from > ms->last)
         from = ms->last;
-    enum store_rc rc = f.kind == MEM_NOTHING ? STORE_EOF : look_down(ms, &f, &from, NEAR, m);
+    enum store_rc rc = f.kind == MATCH_NOTHING ? STORE_EOF : look_down(ms, &f, &from, NEAR, m);
     if (rc == STORE_NOT_FOUND)
         rc = look_down(ms, &f, &from, index_cost(ms, &f), m);
     if (rc == STORE_NOT_FOUND)
@@ -205,12 +190,12 @@ enum store_rc mem_batch(struct store *s, struct store_filter filter, uint64_t fr
                         size_t max, size_t *count, uint64_t *next)
 {
     struct mem_store *ms = mem_of(s);
-    struct mem_filter f = mem_filter_of(ms, filter);
+    struct matcher f = mem_filter_of(ms, filter);
     *count = 0;
     *next = ms->last + 1;
     if (max == 0)
         return STORE_INVALID;
-    enum store_rc rc = f.kind == MEM_NOTHING ? STORE_EOF : STORE_OK;
+    enum store_rc rc = f.kind == MATCH_NOTHING ? STORE_EOF : STORE_OK;
     /* A bounded look; when it was in vain the caller asks again from *next. */
     uint64_t seq = from;
     for (int look = 0; rc == STORE_OK && *count < max && look < BATCH_LOOK; look++, seq++) {
@@ -219,7 +204,7 @@ enum store_rc mem_batch(struct store *s, struct store_filter filter, uint64_t fr
             break;
         }
         const struct mem_msg *m = pages_get(&ms->pages, seq);
-        if (mem_filter_takes(&f, mem_subject(m)))
+        if (matcher_matches(&f, mem_subject(m)))
             mem_message(m, seq, &out[(*count)++]);
     }
     if (rc == STORE_OK)

@@ -42,7 +42,7 @@ static enum store_rc subject_expired(struct file_store *fs, slice subject, uint6
     *all = e != NULL && e->msgs == 1;
     if (e == NULL || *all || e->msgs > fs->handed_up.count)
         return STORE_OK;
-    struct byte_buf name = {0}; /* a search may move the message's bytes */
+    SCOPED_BUF name = {0}; /* a search may move the message's bytes */
     buf_slice(&name, subject);
     if (name.len != subject.len)
         return STORE_NO_MEMORY;
@@ -55,7 +55,6 @@ static enum store_rc subject_expired(struct file_store *fs, slice subject, uint6
             rc = walk_down(fs, &f, m.seq - 1, st.first, &m);
         *all = rc == STORE_OK && m.seq == st.first;
     }
-    buf_free(&name);
     return rc == STORE_EOF ? STORE_OK : rc;
 }
 

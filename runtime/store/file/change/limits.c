@@ -3,16 +3,6 @@
 
 #include "store/save_meta.h"
 
-static bool over(int64_t limit, uint64_t value)
-{
-    return limit > 0 && value > (uint64_t)limit;
-}
-
-static bool reached(int64_t limit, uint64_t value)
-{
-    return limit > 0 && value >= (uint64_t)limit;
-}
-
 /* The size of the subject's oldest message; 0 when that is lost. */
 static enum store_rc oldest_size(struct file_store *fs, slice subject, struct subject_entry *e,
                                  uint64_t *size)
@@ -36,12 +26,12 @@ enum store_rc fs_check_new(struct file_store *fs, const struct store_append *a, 
     struct subject_entry *e = NULL;
     if (l->max_per_subject > 0 && fs->subjects != NULL && a->subject.len > 0)
         e = subject_index_find(fs->subjects, a->subject);
-    bool subject_full = e != NULL && reached(l->max_per_subject, e->msgs);
+    bool subject_full = e != NULL && reaches_limit(l->max_per_subject, e->msgs);
     if (subject_full && l->discard_new_per_subject && !a->rollup)
         return STORE_MAX_PER_SUBJECT;
-    if (reached(l->max_msgs, fs->msg_count) && !subject_full)
+    if (reaches_limit(l->max_msgs, fs->msg_count) && !subject_full)
         return STORE_MAX_MSGS;
-    if (!over(l->max_bytes, fs->byte_count + size))
+    if (!exceeds_limit(l->max_bytes, fs->byte_count + size))
         return STORE_OK;
     uint64_t oldest = 0;
     enum store_rc rc = subject_full ? oldest_size(fs, a->subject, e, &oldest) : STORE_OK;
@@ -51,8 +41,8 @@ enum store_rc fs_check_new(struct file_store *fs, const struct store_append *a, 
 /* The first block may go whole: its messages are all too many by the message or the byte limit. */
 static bool whole_block_goes(const struct file_store *fs, const struct block *b)
 {
-    return !is_last(b) && (over(fs->limits.max_msgs, fs->msg_count - b->msgs) ||
-                           over(fs->limits.max_bytes, fs->byte_count - b->bytes));
+    return !is_last(b) && (exceeds_limit(fs->limits.max_msgs, fs->msg_count - b->msgs) ||
+                           exceeds_limit(fs->limits.max_bytes, fs->byte_count - b->bytes));
 }
 
 static enum store_rc enforce_totals(struct file_store *fs, size_t budget)
@@ -61,7 +51,8 @@ static enum store_rc enforce_totals(struct file_store *fs, size_t budget)
     if (l->discard != STORE_DISCARD_OLD)
         return STORE_OK;
     uint64_t deadline = budget_deadline(budget);
-    while (fs->msg_count > 0 && (over(l->max_msgs, fs->msg_count) || over(l->max_bytes, fs->byte_count))) {
+    while (fs->msg_count > 0 &&
+           (exceeds_limit(l->max_msgs, fs->msg_count) || exceeds_limit(l->max_bytes, fs->byte_count))) {
         struct block *b = block_of(fs, fs->first);
         if (b == NULL)
             return STORE_CORRUPT;
@@ -83,8 +74,8 @@ static enum store_rc enforce_totals(struct file_store *fs, size_t budget)
 
 enum store_rc fs_enforce(struct file_store *fs)
 {
-    bool is_idle = fs->meta_save == NULL && !over(fs->limits.max_msgs, fs->msg_count) &&
-                   !over(fs->limits.max_bytes, fs->byte_count);
+    bool is_idle = fs->meta_save == NULL && !exceeds_limit(fs->limits.max_msgs, fs->msg_count) &&
+                   !exceeds_limit(fs->limits.max_bytes, fs->byte_count);
     return is_idle ? STORE_OK : enforce_totals(fs, STORE_AT_ONCE);
 }
 
@@ -114,7 +105,7 @@ enum store_rc fs_enforce_appended(struct file_store *fs, slice subject, uint64_t
         return STORE_OK;
     fs_learn_histories(fs, subject);
     struct subject_entry *e;
-    while ((e = subject_index_find(fs->subjects, subject)) != NULL && over(max, e->msgs)) {
+    while ((e = subject_index_find(fs->subjects, subject)) != NULL && exceeds_limit(max, e->msgs)) {
         enum store_rc rc = remove_oldest(fs, subject, e);
         if (rc != STORE_OK)
             return rc;
@@ -189,7 +180,7 @@ static enum store_rc remove_excess(struct file_store *fs, struct limit_work *w, 
             break;
         w->at = m.seq + 1;
         const struct subject_entry *e = subject_index_find(fs->subjects, m.subject);
-        if (e == NULL || !over(fs->limits.max_per_subject, e->msgs))
+        if (e == NULL || !exceeds_limit(fs->limits.max_per_subject, e->msgs))
             continue;
         w->excess--;
         rc = fs_remove_message(fs, block_of(fs, m.seq), m.seq, REMOVAL_SUBJECT);

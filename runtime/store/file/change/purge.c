@@ -60,14 +60,12 @@ enum store_rc fs_finish_purge(struct file_store *fs)
     char fresh[DISK_PATH_MAX], old[DISK_PATH_MAX];
     files_path(fresh, fs->dir, "__new_msgs__");
     files_path(old, fs->dir, "__msgs__");
-    struct files_list l;
+    SCOPED_FILES l = {};
     enum store_rc rc = files_list_dir(d, fresh, &l);
-    if (rc == STORE_NOT_FOUND) {
+    if (rc == STORE_NOT_FOUND)
         rc = STORE_OK;
-    } else if (rc == STORE_OK) {
+    else if (rc == STORE_OK)
         rc = has_block(&l) ? redo_purge(fs, fresh) : undo_purge(fs, fresh, &l);
-        files_free_list(&l);
-    }
     return rc == STORE_OK ? files_remove_tree(d, old) : rc;
 }
 
@@ -138,18 +136,15 @@ static enum store_rc record_purge(struct file_store *fs, uint64_t last, bool nee
 static void forget_subjects(struct file_store *fs, struct store_work *rest)
 {
     uint8_t seed[16];
-    struct subject_index *fresh = NULL;
     if (fs->subjects == NULL)
         return;
     fs->host.random(fs->host.random_ctx, seed, sizeof seed);
-    if (rest != NULL)
-        fresh = subject_index_new(seed);
-    if (fresh == NULL) {
+    if (rest == NULL) {
         subject_index_clear(fs->subjects);
         return;
     }
     rest->subjects = fs->subjects;
-    fs->subjects = fresh;
+    fs->subjects = subject_index_new(seed);
 }
 
 /* With a sync interval the shard writes by itself, so there is usually no job to wait for. */

@@ -183,8 +183,7 @@ static void advance_first(struct block *b, uint64_t gone, int64_t ts)
 }
 
 /* Books of the block and the stream without the message. */
-static enum store_rc uncount(struct file_store *fs, struct block *b, uint64_t seq, uint64_t size,
-                             int64_t first_ts)
+static void uncount(struct file_store *fs, struct block *b, uint64_t seq, uint64_t size, int64_t first_ts)
 {
     if (seq != b->first && b->msgs > 1)
         seqset_insert(&b->deleted, seq);
@@ -202,16 +201,13 @@ static enum store_rc uncount(struct file_store *fs, struct block *b, uint64_t se
     seqmap_remove(&fs->handed_up, seq);
     if (seq == fs->first)
         fs_update_first(fs);
-    return STORE_OK;
 }
 
 /* Writes the tombstone, or notes that it is due. */
-static enum store_rc record_superseded(struct file_store *fs, uint64_t seq, int64_t ts)
+static void record_superseded(struct file_store *fs, uint64_t seq, int64_t ts)
 {
-    if (!fs->quiet && fs_tombstone(fs, seq, ts) == STORE_OK)
-        return STORE_OK;
-    seqset_insert(&fs->unrecorded, seq);
-    return STORE_OK;
+    if (fs->quiet || fs_tombstone(fs, seq, ts) != STORE_OK)
+        seqset_insert(&fs->unrecorded, seq);
 }
 
 /* The last message of a block needs no tombstone if the block's file is deleted at once. */
@@ -242,7 +238,7 @@ static enum store_rc record_removal(struct file_store *fs, struct block *b, uint
         else if (how == REMOVAL_ERASE || stays)
             rc = fs_tombstone(fs, seq, ts);
         else if (how == REMOVAL_SUBJECT)
-            rc = record_superseded(fs, seq, ts);
+            record_superseded(fs, seq, ts);
     }
     if (rc != STORE_OK && fs->written != before)
         fs_undo(fs, rc);
@@ -254,16 +250,12 @@ static enum store_rc record_removal(struct file_store *fs, struct block *b, uint
 }
 
 /* Takes a message whose removal is recorded out of the counts and indexes, and reports it. */
-static enum store_rc forget_message(struct file_store *fs, struct block *b, uint64_t seq, slice subject,
-                                    uint64_t size, int64_t first_ts)
+static void forget_message(struct file_store *fs, struct block *b, uint64_t seq, slice subject, uint64_t size,
+                           int64_t first_ts)
 {
     turn_spend(TURN_REMOVAL_COST);
     bool interior = seq != fs->first;
-    enum store_rc rc = uncount(fs, b, seq, size, first_ts);
-    if (rc != STORE_OK) {
-        fs_undo(fs, rc);
-        return rc;
-    }
+    uncount(fs, b, seq, size, first_ts);
     const struct subject_entry *left =
         fs->subjects != NULL && subject.len > 0 ? subject_index_remove(fs->subjects, subject, seq) : NULL;
     if (left == NULL || left->last < seq || left->last_bound)
@@ -273,7 +265,6 @@ static enum store_rc forget_message(struct file_store *fs, struct block *b, uint
     work_on_removed(fs->works, subject, seq);
     fs_changed(fs);
     fs_report(fs, -1, -(int64_t)size, seq, subject);
-    return STORE_OK;
 }
 
 enum store_rc fs_remove_loaded(struct file_store *fs, struct block *b, const struct store_msg *m,
@@ -289,7 +280,7 @@ enum store_rc fs_remove_loaded(struct file_store *fs, struct block *b, const str
     if (rc == STORE_OK)
         rc = record_removal(fs, b, seq, m->ts, how);
     if (rc == STORE_OK)
-        rc = forget_message(fs, b, seq, slice_make(subject, m->subject.len), size, first_ts);
+        forget_message(fs, b, seq, slice_make(subject, m->subject.len), size, first_ts);
     if (subject != room)
         free(subject);
     if (rc == STORE_OK && how == REMOVAL_ERASE && !fs->encrypted)
@@ -312,7 +303,9 @@ enum store_rc fs_remove_superseded(struct file_store *fs, struct block *b, uint6
 {
     assert(seq != b->first);
     enum store_rc rc = record_removal(fs, b, seq, RECORD_TIME_NONE, REMOVAL_SUBJECT);
-    return rc == STORE_OK ? forget_message(fs, b, seq, subject, size, b->first_ts) : rc;
+    if (rc == STORE_OK)
+        forget_message(fs, b, seq, subject, size, b->first_ts);
+    return rc;
 }
 
 /* Takes the block's live messages, which all have this subject, out of the subject index unread. */

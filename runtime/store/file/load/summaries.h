@@ -74,8 +74,7 @@ enum store_rc block_remove_summary(struct block *);
 /* Queues the file's removal, with that of the block. */
 void block_unlink_summary_later(const struct block *);
 /* Notes which summaries the listing of the directory has, and unlinks those without a block. */
-enum store_rc fs_survey_summaries(struct file_store *, const struct files_list *,
-                                  const struct block_numbers *);
+void fs_survey_summaries(struct file_store *, const struct files_list *, const struct block_numbers *);
 
 /* ---- summary_build.c ---- */
 

@@ -210,8 +210,8 @@ void block_unlink_summary_later(const struct block *b)
     fs_unlink_path_later(b->fs, path);
 }
 
-enum store_rc fs_survey_summaries(struct file_store *fs, const struct files_list *l,
-                                  const struct block_numbers *blocks)
+void fs_survey_summaries(struct file_store *fs, const struct files_list *l,
+                         const struct block_numbers *blocks)
 {
     char path[DISK_PATH_MAX];
     seqset_clear(&fs->summary_files);
@@ -222,7 +222,6 @@ enum store_rc fs_survey_summaries(struct file_store *fs, const struct files_list
             continue;
         seqset_insert(&fs->summary_files, n);
     }
-    return STORE_OK;
 }
 
 void draft_drop(struct block *b)

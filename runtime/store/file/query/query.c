@@ -332,12 +332,6 @@ static void walk_late(struct last_list *l)
     }
 }
 
-static int rising(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 /* The sorted last sequences of all matches; the caller frees l->seqs. */
 static enum store_rc list_lasts(struct file_store *fs, struct store_filter filter, uint64_t max_seq,
                                 size_t allowed, struct last_list *l)
@@ -359,7 +353,7 @@ static enum store_rc list_lasts(struct file_store *fs, struct store_filter filte
     subject_index_free(l->late);
     l->late = NULL;
     if (l->rc == STORE_OK && l->count > 0)
-        qsort(l->seqs, l->count, sizeof l->seqs[0], rising);
+        qsort(l->seqs, l->count, sizeof l->seqs[0], store_compare_seqs);
     return l->rc;
 }
 

@@ -581,11 +581,11 @@ static struct block *unlisted_block(struct file_store *fs, uint32_t number, uint
 
 /* Files that a fitting index.db does not list hold no messages, but may hold tombstones that a rebuild would
  * need. */
-enum store_rc fs_add_unlisted(struct file_store *fs, const struct block_numbers *n)
+void fs_add_unlisted(struct file_store *fs, const struct block_numbers *n)
 {
     size_t listed = fs->block_count, at = 0, count = 0;
     if (n->count == listed)
-        return STORE_OK;
+        return;
     struct block **all = must_malloc((listed + n->count) * sizeof(struct block *));
     uint64_t last = fs->first > 0 ? fs->first - 1 : 0;
     for (size_t i = 0; i < n->count; i++) {
@@ -605,5 +605,4 @@ enum store_rc fs_add_unlisted(struct file_store *fs, const struct block_numbers 
     fs->blocks = all;
     fs->block_count = count;
     fs->block_cap = listed + n->count;
-    return STORE_OK;
 }

@@ -149,10 +149,10 @@ static enum store_rc survey_folder(struct file_store *fs, bool starting, struct 
         rc = tidy_folder(fs, &l);
     if (rc == STORE_OK && starting)
         rc = doubt_renew_marked(fs, &l);
-    if (rc == STORE_OK)
+    if (rc == STORE_OK) {
         blocks_of(&l, out);
-    if (rc == STORE_OK && (rc = fs_survey_summaries(fs, &l, out)) != STORE_OK)
-        free(out->numbers);
+        fs_survey_summaries(fs, &l, out);
+    }
     return rc;
 }
 
@@ -283,7 +283,7 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
         rc = fs_rebuild(fs, &n, use_summaries);
     } else if (rc == STORE_OK) {
         inherited_accept(fs);
-        rc = fs_add_unlisted(fs, &n);
+        fs_add_unlisted(fs, &n);
     }
     free(n.numbers);
     fs->partial = rc != STORE_OK;

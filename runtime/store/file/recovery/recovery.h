@@ -28,7 +28,7 @@ void fs_forget_all(struct file_store *); /* Frees the blocks, subjects and count
 /* ---- rebuild.c ---- */
 
 enum store_rc fs_rebuild(struct file_store *, const struct block_numbers *, bool use_summaries);
-enum store_rc fs_add_unlisted(struct file_store *, const struct block_numbers *);
+void fs_add_unlisted(struct file_store *, const struct block_numbers *);
 
 /* ---- replay.c ---- */
 

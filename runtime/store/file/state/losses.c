@@ -9,14 +9,9 @@ static bool covers(const struct store_lost *l, uint64_t first, uint64_t last)
     return first != 0 && l->first <= first && last <= l->last;
 }
 
-static void make_room(struct lost_list *l)
-{
-    ARRAY_MUST_RESERVE(l->ranges, l->cap, l->count + 1, 8);
-}
-
 static void push_range(struct lost_list *l, struct store_lost what)
 {
-    make_room(l);
+    ARRAY_MUST_RESERVE(l->ranges, l->cap, l->count + 1, 8);
     l->ranges[l->count++] = what;
 }
 

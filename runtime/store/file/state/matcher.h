@@ -1,9 +1,9 @@
-/* matcher.h: a prepared subject filter, and helpers for the walks over its matches. Internal to the file
- * store. */
+/* matcher.h: helpers for the walks over the matches of a filter. Internal to the file store. */
 #ifndef STORE_FILE_MATCHER_H
 #define STORE_FILE_MATCHER_H
 
 #include "store/file/state/types.h"
+#include "store/subject_filter.h"
 
 #define READ_COST    4   /* The cost of reading a message, counted in visits of a subject in the index. */
 #define SUMMARY_COST 256 /* The cost of a query of a block's summary, counted in messages. */
@@ -21,30 +21,9 @@ static inline uint64_t budget_deadline(size_t budget)
     return budget == STORE_AT_ONCE ? UINT64_MAX : turn_spent() + turn_allows(UINT32_MAX);
 }
 
-struct matcher {
-    enum { MATCH_NOTHING, MATCH_ALL, MATCH_LITERAL, MATCH_SET } kind;
-    slice literal;
-    struct store_filter set;
-};
-
 static inline struct store_filter matcher_filter(const struct matcher *m)
 {
     return m->kind == MATCH_LITERAL ? (struct store_filter){.subjects = &m->literal, .count = 1} : m->set;
-}
-
-static inline bool matcher_matches(const struct matcher *m, slice subject)
-{
-    switch (m->kind) {
-    case MATCH_NOTHING:
-        return false;
-    case MATCH_ALL:
-        return true;
-    case MATCH_LITERAL:
-        return slice_eq(subject, m->literal);
-    case MATCH_SET:
-        break;
-    }
-    return store_filter_matches(m->set, subject);
 }
 
 /* A sieve rules out windows of a block by their signatures. Initialize it with the matcher and zeros. */

@@ -129,12 +129,11 @@ enum store_rc fs_encode_index(struct file_store *fs, struct byte_buf *out)
         fs_log(fs, 2, "Stream state encountered internal inconsistency on write");
         return fs_reload(fs);
     }
-    struct byte_buf plain = {0};
+    SCOPED_BUF plain = {0};
     enum store_rc rc = plain_form(fs, &plain);
     if (rc == STORE_OK && fs->index_on_disk && fs->opened_index != 0 &&
         fs->opened_index == hash64(&fs->hash, plain.ptr, plain.len)) {
         fs->index_stale = false;
-        buf_free(&plain);
         return STORE_OK;
     }
     fs->opened_index = 0;
@@ -152,7 +151,6 @@ enum store_rc fs_encode_index(struct file_store *fs, struct byte_buf *out)
         buf_bytes(out, sum, sizeof sum);
         rc = out->failed ? STORE_NO_MEMORY : STORE_OK;
     }
-    buf_free(&plain);
     return rc;
 }
 
@@ -539,7 +537,7 @@ static const char *compare(struct file_store *fs, const struct index_tail *t,
 
 enum store_rc fs_read_index(struct file_store *fs, uint32_t highest, struct store_state *prior, bool *fits)
 {
-    struct byte_buf file = {0};
+    SCOPED_BUF file = {0};
     char path[DISK_PATH_MAX];
     bool keep = true;
     *fits = false;
@@ -550,7 +548,6 @@ enum store_rc fs_read_index(struct file_store *fs, uint32_t highest, struct stor
     if (rc != STORE_OK) {
         if (rc != STORE_NOT_FOUND)
             fs_log(fs, 2, "Could not read stream state file: %s", files_rc_text(rc));
-        buf_free(&file);
         return rc == STORE_NO_MEMORY ? rc : STORE_OK;
     }
     struct index_tail t;
@@ -569,7 +566,6 @@ enum store_rc fs_read_index(struct file_store *fs, uint32_t highest, struct stor
         rc = offer_former(fs, buf_view(&file));
     }
     fs->opened_index = fault == NULL && fs->generation == 0 ? hash64(&fs->hash, file.ptr, file.len) : 0;
-    buf_free(&file);
     if (rc != STORE_OK)
         return rc;
     *fits = fault == NULL;

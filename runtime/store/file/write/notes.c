@@ -300,7 +300,8 @@ static bool make_head(struct file_store *fs, bool continues, struct byte_buf *he
 bool store_notes_start(struct store *s, slice checkpoint, bool continues)
 {
     struct file_store *fs = fs_of(s);
-    struct byte_buf first = {0}, head = {0};
+    struct byte_buf first = {0};
+    SCOPED_BUF head = {0};
     ensure_notes_allocated(fs);
     struct notes *n = fs->notes;
     assert(checkpoint.len > 0 && (!continues || n->state == NOTES_OPEN));
@@ -314,7 +315,6 @@ bool store_notes_start(struct store *s, slice checkpoint, bool continues)
     notes_sync_later(fs);
     if (!make_head(fs, continues, &head)) {
         buf_free(&first);
-        buf_free(&head);
         return false;
     }
     buf_free(&n->waiting);
@@ -325,7 +325,6 @@ bool store_notes_start(struct store *s, slice checkpoint, bool continues)
     n->sum = 0;
     n->state = NOTES_OPEN;
     add_frame(n, &head);
-    buf_free(&head);
     return true;
 }
 
