@@ -123,15 +123,6 @@ slice placement_pick(struct placement_state *s, const struct peer_set *ids, uint
 
 /* ---- eligibility of a server ---- */
 
-static bool has_tag(const struct js_peer *p, slice tag)
-{
-    for (size_t i = 0; i < p->tag_count; i++) {
-        if (text_equal_lower(p->tags[i], tag))
-            return true;
-    }
-    return false;
-}
-
 static slice tag_that_begins(const struct js_peer *p, slice prefix)
 {
     for (size_t i = 0; i < p->tag_count; i++) {
@@ -148,7 +139,7 @@ static bool check_tags(const struct js_peer *p, const struct stream_config *c, s
     const struct codec_json_strings *tags = &c->placement.tags;
     for (size_t i = 0; c->has_placement && i < tags->count; i++) {
         bool unwanted = slice_starts(tags->items[i], SLICE_LIT("!"));
-        if (has_tag(p, slice_from(tags->items[i], unwanted)) != unwanted)
+        if (js_peer_has_tag(p, slice_from(tags->items[i], unwanted)) != unwanted)
             continue;
         if (i < 64)
             *(unwanted ? &why->excluded : &why->missing) |= UINT64_C(1) << i;
@@ -249,7 +240,7 @@ static bool is_eligible(const struct placement_state *s, const struct placement_
     }
     if (is_in(w->avoid, id) || is_in(w->keep, id) || (w->only != NULL && !peer_set_has(w->only, id)))
         return false;
-    if (has_tag(p, SLICE_LIT("!jetstream"))) {
+    if (js_peer_has_tag(p, SLICE_LIT("!jetstream"))) {
         why->exclude_tag = true;
         return false;
     }

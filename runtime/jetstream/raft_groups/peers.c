@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/container_of.h"
 #include "base/duration.h"
+#include "base/letter_case.h"
 #include "base/must.h"
 #include "store/format/hash.h"
 
@@ -70,6 +71,15 @@ const struct js_peer *js_peers_named(const struct js_peers *all, slice name_or_i
     }
     return name_or_id.len == sizeof(raft_id) ? js_peers_find(all, raft_id_of((const char *)name_or_id.ptr))
                                              : NULL;
+}
+
+bool js_peer_has_tag(const struct js_peer *p, slice tag)
+{
+    for (size_t i = 0; i < p->tag_count; i++) {
+        if (text_equal_lower(p->tags[i], tag))
+            return true;
+    }
+    return false;
 }
 
 bool js_peer_is_older(const struct js_peer *p, unsigned version)

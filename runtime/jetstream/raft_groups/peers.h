@@ -90,5 +90,7 @@ const struct js_peer *js_peers_named(const struct js_peers *, slice name_or_id);
 
 /* Returns whether the server has announced a version below major * 1000000 + minor * 1000 + patch. */
 bool js_peer_is_older(const struct js_peer *, unsigned version);
+/* Ignores letter case, also beyond ASCII. */
+bool js_peer_has_tag(const struct js_peer *, slice tag);
 
 #endif

@@ -4,24 +4,12 @@
 
 #include "base/log.h"
 
-#include <strings.h>
-
-static bool has_tag(const struct js_peer *p, slice tag)
-{
-    for (size_t i = 0; i < p->tag_count; i++) {
-        if (p->tags[i].len == tag.len &&
-            strncasecmp((const char *)p->tags[i].ptr, (const char *)tag.ptr, tag.len) == 0)
-            return true;
-    }
-    return false;
-}
-
 static bool matches_placement(const struct js_peer *p, const struct stream_placement *to)
 {
     if (!js_peer_is_available(p) || (to->cluster.len > 0 && !slice_eq(p->cluster, to->cluster)))
         return false;
     for (size_t i = 0; i < to->tags.count; i++) {
-        if (!has_tag(p, to->tags.items[i]))
+        if (!js_peer_has_tag(p, to->tags.items[i]))
             return false;
     }
     return true;
