@@ -219,6 +219,10 @@ async function aWorkerIsFreed(user, { peer, run, monitor, paid }) {
     await user.sees(/Message 2 on.*Delivered \d+ times without an ack. It has been redelivered since 20.* ago/s, 'main');
     await user.sees(words, '.notice');
     await user.inspect('consumer-stalled');
+    // A redelivery while the dialog is open would make it ask for a consent.
+    await run('midge consumer edit PAYMENTS billing --wait 1h');
+    await user.click('Consumers');
+    await user.click('billing');
     await user.click('Skip this message');
     await user.sees('Skip message 2', 'dialog');
     await user.inspect('skip');
@@ -227,9 +231,9 @@ async function aWorkerIsFreed(user, { peer, run, monitor, paid }) {
     await user.lists('main .notice', []);
 
     await user.click('Edit');
-    await user.fill({ 'midge.dead_letter': 'dead.billing', ack_wait: '2s' });
+    await user.fill({ 'midge.dead_letter': 'dead.billing', ack_wait: '2h' });
     await user.inspect('edit-consumer');
-    assert.equal(await user.commit('Save', 'was updated'), 'midge consumer edit PAYMENTS billing --wait 2s --dead-letter dead.billing');
+    assert.equal(await user.commit('Save', 'was updated'), 'midge consumer edit PAYMENTS billing --wait 2h --dead-letter dead.billing');
     await user.click('Send to dead letters');
     await user.sees('Send message 4', 'dialog');
     await user.commit('Send', 'is a dead letter now');
