@@ -132,6 +132,11 @@ static void start_stream(unsigned i)
         get(i, names[k]);
 }
 
+static void delete_stream(unsigned i)
+{
+    require(files_remove_tree(disk_posix(), path_of(i, "")) == STORE_OK, "remove");
+}
+
 static const char *const consumer_files[] = {"obs/C/o.dat", "obs/C/o.log", "obs/C/meta.sum",
                                              "obs/C/meta.inf"};
 
@@ -307,6 +312,9 @@ int main(void)
     measure("A stream at a stop", stop_stream, FILES, 1);
     measure("Listing a stream's files", list_stream, FILES, 1);
     measure("A stream at a start", start_stream, FILES, 1);
+    measure("Deleting a stream", delete_stream, FILES, 1);
+    for (unsigned i = 0; i < FILES; i++)
+        create_stream(i);
     measure("Creating a consumer", create_consumer, FILES, 1);
     measure("A consumer at a start", start_consumer, FILES, 1);
     measure("Replacing a file durably", replace_durably, GROUPS, 1);

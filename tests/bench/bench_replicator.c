@@ -1,11 +1,13 @@
 /* A bare replicator, which shows the machine's limit for the publishes of cloud_disk.py.
  *
- *     bench_replicator PORT DIRECTORY REPLICAS
+ *     bench_replicator PORT DIRECTORY REPLICAS [synced]
  *
  * It makes only the system calls that `replica_ack: written` needs with the Go server's file formats. Each
  * replica is a process that appends all bytes to a log and to a block. The leader replies when every replica
  * has written its log. A second thread syncs the log every 10 ms, and the block before it reuses the log. A
  * replica waits while its fsyncs lag by 100 ms. With one replica there is no log and no fsync.
+ *
+ * With `synced`, each replica syncs its log after every write, and the leader waits only for a quorum.
  *
  * It has no checksum, index or election, and parses nothing: a publish is two lines. It listens on loopback,
  * and runs until it is killed. Any error ends it. */
@@ -47,6 +49,7 @@ static int64_t now_us(void)
 
 /* ---- a replica's files ---- */
 
+static bool is_synced;
 static int log_fd = -1, block_fd;
 static _Atomic int64_t logged, synced_at; /* bytes; when the last finished fsync began */
 
@@ -54,7 +57,8 @@ static void *sync_files(void *)
 {
     for (int64_t laps = 0;;) {
         const int64_t began = now_us(), lap = logged / LOG_SIZE;
-        check(fdatasync(log_fd) == 0 && (lap == laps || fdatasync(block_fd) == 0), "fdatasync");
+        check((is_synced || fdatasync(log_fd) == 0) && (lap == laps || fdatasync(block_fd) == 0),
+              "fdatasync");
         laps = lap;
         synced_at = began;
         if (now_us() - began < SYNC_PERIOD_US)
@@ -70,15 +74,18 @@ static void open_files(const char *directory, bool has_log)
     if (!has_log)
         return;
     check((log_fd = open(directory, O_TMPFILE | O_WRONLY, 0600)) >= 0, directory);
+    for (size_t at = 0; is_synced && at < LOG_SIZE; at += sizeof batch) /* A write over zeros syncs faster. */
+        check(write(log_fd, batch, sizeof batch) == sizeof batch && fdatasync(log_fd) == 0, "write");
     synced_at = now_us();
     check(pthread_create(&thread, nullptr, sync_files, nullptr) == 0, "pthread_create");
 }
 
 static void append_to_log(size_t n)
 {
-    while (now_us() - synced_at > LAG_MAX_US)
+    while (!is_synced && now_us() - synced_at > LAG_MAX_US)
         usleep(1000);
     check(pwrite(log_fd, batch, n, logged % LOG_SIZE) == (ssize_t)n, "pwrite");
+    check(!is_synced || fdatasync(log_fd) == 0, "fdatasync");
     logged += (int64_t)n;
 }
 
@@ -188,6 +195,8 @@ static void commit(void)
     int64_t end = leader.received;
     for (size_t i = 0; i < leader.follower_count; i++)
         end = leader.receipts[i] < end ? leader.receipts[i] : end;
+    for (size_t i = 0; is_synced && i < leader.follower_count; i++)
+        end = leader.receipts[i] > end ? leader.receipts[i] : end;
     append_to_block((size_t)(end - leader.committed));
     leader.committed = end;
     for (; leader.owed_first < leader.owed_end; leader.owed_first++) {
@@ -219,8 +228,9 @@ static void take_event(int fd)
 
 int main(int argc, char **argv)
 {
-    if (argc != 4 || (strcmp(argv[3], "1") != 0 && strcmp(argv[3], "3") != 0)) {
-        fprintf(stderr, "usage: bench_replicator PORT DIRECTORY 1|3\n");
+    is_synced = argc == 5 && strcmp(argv[3], "3") == 0 && strcmp(argv[4], "synced") == 0;
+    if (!is_synced && (argc != 4 || (strcmp(argv[3], "1") != 0 && strcmp(argv[3], "3") != 0))) {
+        fprintf(stderr, "usage: bench_replicator PORT DIRECTORY 1 | 3 [synced]\n");
         return 2;
     }
     const struct sockaddr_in address = {.sin_family = AF_INET,

@@ -9,7 +9,8 @@ and the baseline with its defaults. --go-syncs gives the Go server `sync_interva
 The `written` cluster also has a sync interval, which only its streams with one
 replica use. The clients connect to the stream's leader. A cell has the median of the operations a second and its ratio
 to the Go server's; for requests that arrive at random, the mean time to a PubAck. Without a round trip, the last
-column has the plain publishes on bench_replicator, which shows the machine's limit for `written`. Linux only.
+column has the plain publishes on bench_replicator, which shows the machine's limit for `written`, or with --go-syncs for
+`synced`. Linux only.
 """
 import argparse
 import contextlib
@@ -111,12 +112,13 @@ class Cluster:
 def measure_bare(load: tuple, options: argparse.Namespace) -> list[float]:
     """Returns the same two figures for the bare replicator, or zeros for a load that it cannot play."""
     _, replicas, _, kind, *numbers = load
-    if kind != "publish" or options.rtt_ms:
+    if kind != "publish" or options.rtt_ms or (options.go_syncs and replicas == 1):
         return [0, 0]
     with contextlib.ExitStack() as stack:
         directory, port = stack.enter_context(tempfile.TemporaryDirectory(prefix="midge-cloud-disk-")), free_ports(1)[0]
         delay = [DELAY_SYNCS, str(options.fsync_ms), f"{directory}/syncs"] if options.fsync_ms else []
-        process = start(stack, [*delay, options.bare, str(port), directory, str(replicas)], subprocess.PIPE)
+        mode = ["synced"] if options.go_syncs else []
+        process = start(stack, [*delay, options.bare, str(port), directory, str(replicas), *mode], subprocess.PIPE)
         stack.enter_context(process.stdout).readline()
         figures = subprocess.check_output([options.load, kind, *map(str, (port, options.seconds, *numbers))])
     return [float(figure) for figure in figures.split()]
