@@ -33,7 +33,7 @@ static const struct setting stream_settings[] = {
     ROW("max_msgs_per_subject", "1", "The most messages that it keeps of each subject."),
     ROW("max_msg_size", "65536", "The size of the largest message that it takes, with its headers."),
     ROW("discard", "'new'", "At a limit of size or number, `old` removes the oldest message, and `new` refuses the publish."),
-    ROW("storage", "'memory'", "`file` or `memory`. Messages in memory are lost when all replicas stop."),
+    ROW("storage", "'memory'", "`file` or `memory`. Messages in memory are lost when all replicas stop, and a single server loses the stream too."),
     ROW("num_replicas", "3", "The number of servers that [keep it](clustering.md#replicated-streams), up to 5."),
     ROW("no_ack", "true", "It sends no PubAcks, for subjects on which services reply."),
     ROW("duplicate_window", HOUR, "How long it [remembers a message's ID](publishing.md#publish-once). It cannot exceed `max_age`."),
