@@ -9,8 +9,8 @@ and the baseline with its defaults. --go-syncs gives the Go server `sync_interva
 The `written` cluster also has a sync interval, which only its streams with one
 replica use. The clients connect to the stream's leader. A cell has the median of the operations a second and its ratio
 to the Go server's; for requests that arrive at random, the mean time to a PubAck. Without a round trip, the last
-column has the plain publishes on bench_replicator, which shows the machine's limit for `written`, or with --go-syncs for
-`synced`. Linux only.
+column has the plain publishes on bench_replicator, which shows the machine's limit for `written`, or with
+--go-syncs for `synced`. Linux only.
 """
 import argparse
 import contextlib
