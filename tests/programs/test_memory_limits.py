@@ -197,6 +197,10 @@ def survives(flood, limit):
         assert server.admin.ping() and server.process.poll() is None
 
 
+def subscribe_batch(client, batch):
+    client.send(b"".join(b"SUB %d.%d.%s %d\r\n" % (batch, i, b"x" * 1000, batch * 1000 + i) for i in range(100)))
+
+
 def restart_after_failure():
     """The limit falls below what the server has mapped, so that the blocks of new subscriptions fail."""
     with tempfile.TemporaryDirectory() as directory:
@@ -209,8 +213,13 @@ def restart_after_failure():
                     if batch == 200:
                         resource.prlimit(server.process.pid, resource.RLIMIT_AS, (MIB, MIB))
                     if batch >= 200:
-                        client.send(b"".join(b"SUB %d.%d.%s %d\r\n" % (batch, i, b"x" * 1000, batch * 1000 + i)
-                                             for i in range(100)))
+                        subscribe_batch(client, batch)
+            # If a connection's buffer fails first, the server closes only that connection.
+            for _ in range(20):
+                with contextlib.suppress(ConnectionError):
+                    client = server.connect()
+                    for batch in range(10000):
+                        subscribe_batch(client, batch)
             assert server.process.wait(WAIT) == -signal.SIGABRT
             assert len(re.findall(r"\[FTL\] Out of memory: cannot allocate \d+ bytes", server.log())) == 1
             assert (server.dir / "stderr").read_text().count("Out of memory") == 1
