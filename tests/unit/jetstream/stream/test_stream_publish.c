@@ -103,10 +103,14 @@ static enum store_rc fail_subject_state(struct store *, slice, struct store_subj
     return STORE_IO;
 }
 
+/* The stream checks a batch against the limits itself, before the store gets any of it. */
 static void test_a_failed_read_does_not_pass_the_limit_of_a_subject(void)
 {
+    const char *batch = "Nats-Batch-Id: b\nNats-Batch-Sequence: 1\nNats-Batch-Commit: 1\n";
     struct stream_rig r;
-    rig_start(&r, ANY ",\"max_msgs_per_subject\":1,\"discard\":\"new\",\"discard_new_per_subject\":true",
+    rig_start(&r,
+              ANY ",\"max_msgs_per_subject\":1,\"discard\":\"new\",\"discard_new_per_subject\":true,"
+                  "\"allow_atomic\":true",
               "memory");
     CU_ASSERT_STRING_EQUAL(rig_publish(&r, "s.a", NULL, "first"), ACK(1));
     struct store *store = stream_store(r.stream);
@@ -114,7 +118,7 @@ static void test_a_failed_read_does_not_pass_the_limit_of_a_subject(void)
     struct store_ops failing = *working;
     failing.subject_state = fail_subject_state;
     store->ops = &failing;
-    CU_ASSERT_PTR_NOT_NULL(strstr(rig_publish(&r, "s.a", NULL, "second"), store_rc_text(STORE_IO)));
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig_publish(&r, "s.a", batch, "second"), store_rc_text(STORE_IO)));
     store->ops = working;
     CU_ASSERT_STRING_EQUAL(rig_ask(&r, &(struct step)STATE(NULL)), "1 1 1");
     rig_stop(&r);
