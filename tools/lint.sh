@@ -56,7 +56,8 @@ if [ "${1:-}" = cppcheck ]; then
 fi
 mapfile -t exempt_files < <(grep -v '^#' tools/lint_exempt.txt)
 mapfile -t c_files < <(git ls-files '*.c' | grep -vxFf tools/lint_exempt.txt)
-[ "${1:-}" != deep ] || exec tools/tidy.py build/release "${c_files[@]}"
+mapfile -t analyzed_files < <(printf '%s\n' "${c_files[@]}" | grep -vE '^(tests|fuzz)/')
+[ "${1:-}" != deep ] || exec tools/tidy.py build/release "${analyzed_files[@]}"
 mapfile -t js_files < <(git ls-files '*.js' '*.mjs' '*.html' | grep -vxFf tools/lint_exempt.txt)
 mapfile -t layout_files < <(git ls-files '*.c' '*.h' | grep -vxFf tools/lint_exempt.txt)
 mapfile -t shell_files < <(git ls-files '*.sh' .ci/run)

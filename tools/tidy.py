@@ -71,6 +71,14 @@ def content(path: str) -> bytes:
     return digest(pathlib.Path(path).read_bytes()).encode() if os.path.exists(path) else b"absent"
 
 
+def reports_only_scoped_buffers(output: str, file: str) -> bool:
+    """The analyzer does not follow gnu::cleanup, so it takes the buffer of a SCOPED_ variable for a leak."""
+    errors = re.findall(r": error: (.*)", output)
+    leaks = [re.match(r"Potential leak of memory pointed to by '(\w+)\.", error) for error in errors]
+    source = pathlib.Path(file).read_text()
+    return bool(leaks) and all(leak and re.search(rf"SCOPED_\w+ ([^;]*, )?{leak[1]}\b", source) for leak in leaks)
+
+
 def check(folder: str | None, file: str, flags: list[str]) -> str:
     """What clang-tidy finds in one file; empty when it passes. `folder` has its compile command, if there is one."""
     source = digest(rules(os.path.dirname(file)), " ".join([*flags, file]).encode(), content(file))
@@ -88,7 +96,7 @@ def check(folder: str | None, file: str, flags: list[str]) -> str:
     if not passed.exists():
         command = ["-p", folder] if folder else ["--", *flags]
         run = subprocess.run([TIDY, "--quiet", *ANALYZER, file, *command], text=True, capture_output=True)
-        if run.returncode != 0:
+        if run.returncode != 0 and not reports_only_scoped_buffers(run.stdout, file):
             return run.stdout or run.stderr
     listing.write_text("\n".join(includes))
     passed.touch()

@@ -363,7 +363,7 @@ static void run_lookup(struct claims_call *c, struct jwt_account_work *w)
     uint8_t *text = resolver_text(w->resolver, c->account, &len);
     if (text != NULL || !slice_eq_str(c->data, CLAIMS_WANTS_DELETION) ||
         !append_account_deletion_line(c, w->resolver, c->account))
-        claims_put_text(c, slice_make(text, len));
+        claims_put_text(c, text != NULL ? slice_make(text, len) : SLICE_EMPTY);
     free(text);
     /* The reply to a lookup of the system account also lists all deleted accounts. A cache resolver sends
      * that lookup in each refresh, and thus learns of deleted accounts that it has not loaded. */
