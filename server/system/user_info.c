@@ -94,7 +94,7 @@ static bool begin_health_problem_scan(struct user_info *u, struct delivery *d, s
                                .delivery = d,
                                .reply = slice_make(r->bytes, reply.len),
                                .account = slice_make(r->bytes + reply.len, account.len)};
-    memcpy(r->bytes, reply.ptr, reply.len);
+    memcpy(r->bytes, slice_ptr(reply), reply.len);
     memcpy(r->bytes + reply.len, slice_ptr(account), account.len);
     problem_scan(u->monitor, &(struct problem_observer){
                                  .depth = SCAN_ALL, .sink.ctx = r, .done = on_scanned, .home = d->loop});
@@ -107,7 +107,7 @@ static void forward_request_to_peer(struct delivery *d, struct account *system, 
     uint8_t room[CLIENT_INFO_ROOM];
     struct client_info asks;
     const slice id = slice_from(m->data, strlen(USER_INFO_OF_PEER));
-    if (!codec_subject_is_valid(id) || memchr(id.ptr, ' ', id.len) != NULL ||
+    if (!codec_subject_is_valid(id) || memchr(slice_ptr(id), ' ', id.len) != NULL ||
         !client_info_read(m->hdr, &asks, room))
         return;
     SCOPED_OUT body = MUST_OUT;
@@ -121,7 +121,7 @@ static void forward_request_to_peer(struct delivery *d, struct account *system, 
 static slice next_word(slice *rest)
 {
     const uint8_t *blank = memchr(slice_ptr(*rest), ' ', rest->len);
-    const slice word = blank == NULL ? *rest : slice_first(*rest, (size_t)(blank - rest->ptr));
+    const slice word = blank == NULL ? *rest : slice_first(*rest, (size_t)(blank - slice_ptr(*rest)));
     *rest = slice_from(*rest, word.len + (blank != NULL));
     return word;
 }
