@@ -18,7 +18,7 @@ struct permissions *denials_parse_from_headers(slice hdr)
     for (slice value; count < ENTRIES_MAX &&
                       codec_headers_get_unchecked(hdr, SLICE_LIT(UNFINISHED_DENIED_HEADER), &value);) {
         entries[count++] = (struct permission_entry){.subject = value};
-        hdr = slice_from(hdr, (size_t)(value.ptr - hdr.ptr) + value.len);
+        hdr = slice_from(hdr, (size_t)(value.ptr - slice_ptr(hdr)) + value.len);
     }
     if (count == 0)
         return NULL;
