@@ -574,7 +574,7 @@ void call_refuse(struct js_call *call)
         call_drop(call);
         return;
     }
-    /* A stream that could not be recovered is not reported as missing, or a client would create it anew. */
+    /* A stream that could not be recovered is not reported as missing, or a client would recreate it. */
     if (call->failure.error == JS_ERR_STREAM_NOT_FOUND && call_stream_has_failed(call))
         js_fail_text(&call->failure, JS_ERR_STREAM_OFFLINE_REASON, "%s",
                      "it could not be recovered, and the server's log says why");
