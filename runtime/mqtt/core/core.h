@@ -595,8 +595,8 @@ struct mqtt {
     bool flushing;
     /* The session is being taken over, so the connection's packets are handled without further waiting. */
     bool hurried;
-    /* The client has closed this connection and opened another, which waits until this one is read. */
-    bool is_draining;
+    /* The client has closed this connection, and resends its unacknowledged messages on the next one. */
+    bool resends_elsewhere;
     /* The session has a queue, so overlapping filters get a message only once. The login sets this. */
     bool merges_filters;
     bool store_failed; /* a message could not be stored, so no later one may be */

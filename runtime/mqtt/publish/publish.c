@@ -744,8 +744,7 @@ void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p)
         return;
     }
     slice topic = topic_of(c, p);
-    /* A client sends its unacknowledged messages again on its new connection. */
-    if (topic.len == 0 || (mqtt_of(c)->is_draining && p->qos > 0))
+    if (topic.len == 0 || (mqtt_of(c)->resends_elsewhere && p->qos > 0))
         return;
     if (MQTT_SUBJECT_ROOM(topic.len) > sizeof room)
         out = must_malloc(MQTT_SUBJECT_ROOM(topic.len));

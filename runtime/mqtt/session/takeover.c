@@ -28,10 +28,12 @@ static bool finish_input(struct client *c)
     struct mqtt *m = mqtt_of(c);
     if (principal_finish_input(&c->principal, &c->conn))
         return true;
-    m->is_draining = m->greeted && env_pipe_peer_closed(c->conn.pipe);
-    if (m->is_draining && c->principal.rate != NULL)
+    if (!m->greeted || !env_pipe_peer_closed(c->conn.pipe))
+        return false;
+    m->resends_elsewhere = !m->ends;
+    if (c->principal.rate != NULL)
         rate_gate_grant_credit(c->principal.rate);
-    return m->is_draining;
+    return true;
 }
 
 static void evict(struct mqtt_session *s, bool remote)

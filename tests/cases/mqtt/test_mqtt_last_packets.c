@@ -52,6 +52,19 @@ static void a_message_that_the_client_must_repeat_is_not_published(void)
     end();
 }
 
+static void a_clean_session_repeats_nothing_so_its_message_is_published(void)
+{
+    add_server("", JETSTREAM);
+    CU_ASSERT_TRUE(receives(leave_during_a_stall(WITH_WILL("\6"), SLICE_LIT(QOS_1 DISCONNECT), 0), "1"));
+    end();
+    for (unsigned next = 0; next < 2; next++) {
+        grow_to(3);
+        CU_ASSERT_TRUE(
+            receives(leave_during_a_stall(WITH_WILL("\6"), SLICE_LIT(QOS_1 DISCONNECT), next), "1"));
+        end();
+    }
+}
+
 static void the_will_follows_a_close_without_disconnect(void)
 {
     add_server("", JETSTREAM);
@@ -62,6 +75,7 @@ static void the_will_follows_a_close_without_disconnect(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(the_last_messages_arrive_and_the_will_does_not),
     UNIT_TEST(a_message_that_the_client_must_repeat_is_not_published),
+    UNIT_TEST(a_clean_session_repeats_nothing_so_its_message_is_published),
     UNIT_TEST(the_will_follows_a_close_without_disconnect),
 };
 UNIT_MAIN("MQTT last packets", tests)
