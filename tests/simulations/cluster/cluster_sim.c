@@ -15,6 +15,7 @@ enum {
     BURST = 5,
     PAD = 2000,
     MOVE_S = 120,
+    LAST_PULLS_SID = 5,
     PATIENCE_S = 60 /* then each request gets a good answer within this */
 };
 
@@ -25,7 +26,7 @@ struct sim_message {
     uint64_t delivered; /* where a reader got it; 0: it did not */
     bool answered;      /* a reader has acknowledged it, which may have been heard or not */
     bool confirmed;     /* the consumer has said that it knows the acknowledgement */
-    bool over;          /* ... long ago */
+    bool over;          /* It was confirmed before read_rest sent its first pull. */
 };
 
 struct simulation {
@@ -98,12 +99,12 @@ static void take_answer(struct simulation *g, const struct sim_frame *f)
 
 /* ---- reading ---- */
 
-static void pull(struct simulation *g, struct sim_client *c, unsigned stream)
+static void pull(struct simulation *g, struct sim_client *c, unsigned stream, const char *inbox)
 {
     char body[64];
     int len = snprintf(body, sizeof body, "{\"batch\":%u,\"expires\":1000000000}",
                        1 + (unsigned)sched_below(g->w.sched, 20));
-    sim_client_send(c, "PUB $JS.API.CONSUMER.MSG.NEXT.S%u.c _R.%u %d\r\n%s\r\n", stream,
+    sim_client_send(c, "PUB $JS.API.CONSUMER.MSG.NEXT.S%u.c %s.%u %d\r\n%s\r\n", stream, inbox,
                     world_index_of(&g->w, c), len, body);
 }
 
@@ -122,7 +123,8 @@ static void take_delivery(struct simulation *g, struct sim_client *c, const stru
     if ((m->delivered != 0 && m->delivered != seq) || (m->seq != 0 && m->seq != seq))
         world_violation(&g->w, "message %u was delivered at %llu, and was at %" PRIu64 " or %" PRIu64, id,
                         seq, m->delivered, m->seq);
-    if (m->over)
+    /* A route can still hold deliveries to earlier pulls, which the consumer sent before the ack. */
+    if (m->over && f->sid == LAST_PULLS_SID)
         world_violation(&g->w, "message %u, at %llu, comes again, though it was acknowledged for good", id,
                         seq);
     m->delivered = seq;
@@ -141,7 +143,7 @@ static void take(struct cluster_world *w, struct sim_client *c, const struct sim
     unsigned number;
     if (strncmp(f->subject, "_P.", 3) == 0) {
         take_answer(g, f);
-    } else if (f->sid == 2) {
+    } else if (f->sid == 2 || f->sid == LAST_PULLS_SID) {
         take_delivery(g, c, f);
     } else if (sscanf(f->subject, "_C.%*u.%u", &number) == 1 && number < g->count) {
         g->letters[number].confirmed = g->letters[number].confirmed || !f->refused;
@@ -260,8 +262,11 @@ static void read_rest(struct simulation *g)
     for (unsigned i = 0; i < g->count; i++)
         g->letters[i].over = g->letters[i].confirmed;
     for (unsigned left = 1, n = 0; left > 0 && n < 2 * PATIENCE_S && !g->w.failed; n++) {
-        for (unsigned i = 0; i < g->streams; i++)
-            pull(g, world_any_client(&g->w), i);
+        for (unsigned i = 0; i < g->streams; i++) {
+            struct sim_client *c = world_any_client(&g->w);
+            sim_client_send(c, "SUB _L.%u %d\r\n", world_index_of(&g->w, c), LAST_PULLS_SID);
+            pull(g, c, i, "_L");
+        }
         world_pass_time(&g->w, SECOND);
         left = 0;
         for (unsigned i = 0; i < g->count; i++)
@@ -351,7 +356,7 @@ static void play_round(struct simulation *g)
         if (c != NULL)
             publish_some(g, c);
         if (c != NULL && sched_below(g->w.sched, 3) == 0)
-            pull(g, c, (unsigned)sched_below(g->w.sched, g->streams));
+            pull(g, c, (unsigned)sched_below(g->w.sched, g->streams), "_R");
         if (world_fault_is_due(&g->w, 8))
             world_inject_fault(&g->w);
         if (g->w.size > REPLICAS && sched_below(g->w.sched, 6) == 0)
