@@ -14,7 +14,7 @@
 # `bench.sh service` runs tests/bench/service.py: the same jobs on both servers, on bad links and through outages.
 # `bench.sh wide` runs tests/bench/wide.py: thousands of streams and consumers, and rarer operations, at two sizes.
 # `bench.sh instructions` runs tests/bench/instructions.py, which counts instructions with valgrind.
-# `bench.sh page` measures all of docs/performance.md, and writes build/bench/page.md. It, `speed` and the two disks measure an optimized build.
+# `bench.sh page` measures all of docs/performance.md, and writes build/bench/page.md.
 # `bench.sh costs` runs bench_costs.sh, which measures all of docs/internals/costs.md.
 # `bench.sh chart` measures nothing: it redraws docs/performance.svg from the tables in docs/performance.md.
 set -euo pipefail
@@ -55,11 +55,12 @@ if [ "${1:-}" = instructions ]; then
     exec tests/bench/instructions.py --midge "$midge" --baseline "$baseline" "${@:2}"
 fi
 if [[ ${1:-} =~ ^(page|speed|slow-disk|cloud-disk)$ ]]; then
-    [ -n "${MIDGE:-}" ] || { ./build.sh build optimized programs tier-libnats && midge=$PWD/build/optimized/midge; }
-    ./build.sh build release {nats,js,cluster,fabric,mqtt,limit,keys,libnats}-load rolling-libnats bench_cloud bench_replicator
+    [ -n "${MIDGE:-}" ] || ./build.sh build release programs
+    ./build.sh build release {nats,js,cluster,fabric,mqtt,limit,keys,libnats}-load tier-libnats bench_cloud bench_replicator
     [ -x "$go" ] || tests/prepare.sh
     tests/certs.sh build/certs
-    export MIDGE=$midge BASELINE=$baseline
+    MIDGE=$(realpath "$midge")
+    export MIDGE BASELINE=$baseline
     [ "$1" != speed ] || exec tools/bench_speed.py "${@:2}"
     [ "$1" != slow-disk ] || exec tests/bench/slow_disk.py --midge "$midge" --go "$go" "${@:2}"
     [ "$1" != cloud-disk ] || exec tests/bench/cloud_disk.py --midge "$midge" --go "$go" "${@:2}"
@@ -70,9 +71,10 @@ if [[ ${1:-} =~ ^(page|speed|slow-disk|cloud-disk)$ ]]; then
     export NODE_PATH SERVER_UNDER_TEST
     {
         tools/bench_page.py
-        for delay in 0 2; do
-            printf '\ncloud-disk --fsync-ms %s\n\n' $delay
-            tests/bench/cloud_disk.py --midge "$midge" --go "$go" --fsync-ms $delay --seconds "$seconds" --rounds "$rounds"
+        for words in '--fsync-ms 0' '--fsync-ms 2' '--fsync-ms 0 --go-syncs'; do
+            printf '\ncloud-disk %s\n\n' "$words"
+            read -ra disk <<<"$words"
+            tests/bench/cloud_disk.py --midge "$midge" --go "$go" "${disk[@]}" --seconds "$seconds" --rounds "$rounds"
         done
         tests/bench/wide.py --midge "$midge" --go "$go" --sizes 1
         tests/bench/mqtt_fleet.py "$(PATH=$PATH:/usr/sbin command -v mosquitto)" "$midge"
@@ -83,7 +85,6 @@ if [[ ${1:-} =~ ^(page|speed|slow-disk|cloud-disk)$ ]]; then
             echo "$program"
             SERVER_UNDER_TEST=$(realpath "$program")
             node tests/bench/edge.mjs
-            node tests/bench/rolling.mjs 4
         done
     } | tee "$out/page.md"
     exit

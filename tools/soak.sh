@@ -4,7 +4,7 @@
 #   part          what it runs                                                                     its time
 #   tests         the tests outside the gate, in the release, asan and tsan builds; cppcheck       outside of MINUTES
 #   platforms     the static binaries under qemu, musl, the image, an installation                 outside of MINUTES
-#   upgrade       builds 0.6.0 from the git history, and upgrades its stores and a loaded cluster  outside of MINUTES
+#   upgrade       builds 0.7.0 from the git history, and upgrades its stores and a loaded cluster  outside of MINUTES
 #   matrix        the whole topology matrix, on midge and on the Go server                         counts, runs to its end
 #   jitter        the tests of real processes, with random delays                                  counts, runs to its end
 #   power         power cuts on ext4 and XFS images; needs root and loop devices                   counts, runs to its end

@@ -67,15 +67,13 @@ target_include_directories(keys-load PRIVATE ${CMAKE_SOURCE_DIR}/runtime/include
 target_link_libraries(keys-load PRIVATE PkgConfig::OPENSSL)
 set_target_properties(keys-load PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
 
-# The libnats application of rolling.mjs, and the loads that go through libnats.
+# The loads that go through libnats.
 pkg_check_modules(BENCH_LIBNATS IMPORTED_TARGET libnats)
 if(BENCH_LIBNATS_FOUND)
-    midge_warnings_for(rolling_libnats.c libnats_load.c)
-    add_executable(rolling-libnats rolling_libnats.c)
-    target_link_libraries(rolling-libnats PRIVATE PkgConfig::BENCH_LIBNATS pthread)
+    midge_warnings_for(libnats_load.c)
     add_executable(libnats-load libnats_load.c load_line.c nats_load_measure.c
         ${CMAKE_SOURCE_DIR}/tests/scenarios/process.c)
     target_include_directories(libnats-load PRIVATE ${CMAKE_SOURCE_DIR}/runtime/include)
     target_link_libraries(libnats-load PRIVATE PkgConfig::BENCH_LIBNATS PkgConfig::OPENSSL pthread)
-    set_target_properties(rolling-libnats libnats-load PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
+    set_target_properties(libnats-load PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
 endif()
