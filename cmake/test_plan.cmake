@@ -37,7 +37,7 @@ set(MIDGE_ALSO_TSAN_TESTS "client_libnats" "scenarios_.*_asan")
 # defects, and those that take minutes for one area.
 set(MIDGE_FULL_TESTS
     "test_.*_bugs" "long_test_(.*_sim|history_programs)"
-    "test_growth" "long_test_store_upgrade" "client_js_console_(faults|mending)")
+    "test_growth" "long_test_store_upgrade" "client_js_release_stores_all" "client_js_console_(faults|mending)")
 
 # The areas of `./build.sh full AREA`. A test is in each area whose expression occurs in "DIRECTORY/NAME", and otherwise
 # in the area "server".

@@ -40,8 +40,12 @@ foreach(test names values reloads)
     midge_client_test(js_${test} node tests/clients/settings/${test}.mjs)
     midge_test_properties(client_js_${test} TIMEOUT 600)
 endforeach()
-midge_client_test(js_release_stores node tests/clients/release_stores.mjs)
+midge_client_test(js_release_stores node tests/clients/release_stores.mjs
+    0.6.0/killed 0.6.0/encrypted-stopped 0.6.0/cluster-killed 0.6.0/backup
+    0.7.0/encrypted-killed 0.7.0/cluster-stopped 0.7.0/edge-killed 0.7.0/backup)
 midge_test_properties(client_js_release_stores TIMEOUT 600)
+midge_client_test(js_release_stores_all node tests/clients/release_stores.mjs)
+midge_test_properties(client_js_release_stores_all TIMEOUT 1200)
 midge_client_test(js_http_senders node tests/clients/http_senders.mjs)
 midge_test_properties(client_js_http_senders TIMEOUT 900)
 midge_client_test(js_healthy node tests/clients/healthy.mjs 3)

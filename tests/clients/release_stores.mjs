@@ -1,34 +1,44 @@
-// release_stores.mjs: what midge 0.6.0 has stored opens whole, and goes on. tests/golden/store/README.md lists the archives.
+// release_stores.mjs: what midge 0.6.0 and 0.7.0 have stored opens whole, and goes on. tests/golden/store/README.md lists the archives.
 //
-//     SERVER_UNDER_TEST=build/release/midge node tests/clients/release_stores.mjs [--record] [NAME...]
+//     SERVER_UNDER_TEST=build/release/midge node tests/clients/release_stores.mjs [--record] [RELEASE/NAME...]
 //
-// The server takes an unpacked store for a copy. If EARLIER_RELEASE names the program of 0.6.0, that one fills each store
-// instead, and the upgrade happens in place. With --record, it also writes the archives again.
+// The server takes an unpacked store for a copy. If EARLIER_RELEASE names the program of 0.7.0, that one fills each of its stores
+// instead, and the upgrade happens in place. With --record, it also writes their archives again.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { on, once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
-import { parseArgs, promisify } from 'node:util';
+import { dirname, join, resolve } from 'node:path';
+import { isDeepStrictEqual, parseArgs, promisify } from 'node:util';
 import { until } from './cluster.mjs';
-import { freePort, load, Peer, runAll, within } from './peer.mjs';
+import { freePort, load, nats, Peer, runAll, within } from './peer.mjs';
 import { AFTER_A_KILL, expectWarnings } from './warnings.mjs';
 
 const { jetstream } = load('@nats-io/jetstream');
 const packets = load('mqtt-packet');
 
-const ARCHIVES = 'tests/golden/store/midge-f66b2f1d';
+const ENCRYPTED = { jetstream: 'key: secret', mqtt: 'session_form: consumers' };
 const STORES = {
     stopped: { servers: 1, signal: 'SIGTERM' },
     killed: { servers: 1, signal: 'SIGKILL' },
-    'encrypted-stopped': { servers: 1, signal: 'SIGTERM', jetstream: 'key: secret', mqtt: 'session_form: consumers' },
-    'encrypted-killed': { servers: 1, signal: 'SIGKILL', jetstream: 'key: secret', mqtt: 'session_form: consumers' },
+    'encrypted-stopped': { servers: 1, signal: 'SIGTERM', ...ENCRYPTED },
+    'encrypted-killed': { servers: 1, signal: 'SIGKILL', ...ENCRYPTED },
     'cluster-stopped': { servers: 3, signal: 'SIGTERM' },
     'cluster-killed': { servers: 3, signal: 'SIGKILL' },
     backup: { servers: 1, signal: 'SIGTERM', isBackup: true },
 };
+const RELEASES = {
+    '0.6.0': { commit: 'f66b2f1d', stores: STORES },
+    '0.7.0': { commit: '5d63337d', stores: {
+        ...STORES,
+        'encrypted-cluster-stopped': { servers: 3, signal: 'SIGTERM', ...ENCRYPTED },
+        'edge-stopped': { servers: 1, signal: 'SIGTERM', isEdge: true },
+        'edge-killed': { servers: 1, signal: 'SIGKILL', isEdge: true },
+    } },
+};
+const EARLIER = '0.7.0'; // the release that EARLIER_RELEASE names
 const CENTURY = 100 * 365 * 86400 * 1e9; // Nothing in an archive may expire.
 const WAIT_MS = 60000;
 const PAGE = 4096;
@@ -40,10 +50,10 @@ const numbered = (word, first, last) => Array.from({ length: last - first + 1 },
 
 // ---- servers ----
 
-// The servers of one store. Its directory has `s1` to `s3`, `bucket`, `backup`, and the file `reply`.
+// The servers of one store. Its directory has `s1` to `s3`, `bucket`, `backup`, and the file `reply`. An edge server's also has `hub`.
 class Site {
     constructor(root, store) {
-        Object.assign(this, { root, store, peers: [] });
+        Object.assign(this, { root, store, peers: [], prefix: 's', domain: '', leafnodes: '' });
     }
 
     async start(program) {
@@ -53,10 +63,11 @@ class Site {
         mkdirSync(join(root, 'bucket'), { recursive: true });
         this.peers = [];
         for (let i = 0; i < store.servers; i++) {
-            const name = `s${i + 1}`;
-            const peer = Object.assign(new Peer(), { program, config: join(root, `${name}.conf`), port: await freePort() });
+            const name = `${this.prefix}${i + 1}`;
+            const peer = Object.assign(new Peer(), { name, program, config: join(root, `${name}.conf`), port: await freePort() });
             writeFileSync(peer.config, `server_name: ${name}
-                jetstream { store_dir: "${root}/${name}", tier { url: "file://${root}/bucket" }, ${store.jetstream ?? ''} }
+                jetstream { store_dir: "${root}/${name}", tier { url: "file://${root}/bucket" }, ${this.domain}${store.jetstream ?? ''} }
+                ${this.leafnodes}
                 mqtt { listen: "127.0.0.1:-1", ${store.mqtt ?? ''} }
                 ${store.servers > 1 ? `cluster { name: C, listen: "127.0.0.1:${routes[i]}", routes: ${urls} }` : ''}`);
             this.peers.push(peer);
@@ -98,8 +109,10 @@ class Site {
             { stream_name: stream, config: { durable_name: 'C', ack_policy: 'explicit', ack_wait: CENTURY, ...config } });
     }
 
-    publish(subject, text) {
-        return jetstream(this.nc).publish(subject, text, { msgID: text, timeout: WAIT_MS, retries: 20 });
+    publish(subject, text, fields = {}) {
+        const headers = nats.headers();
+        Object.entries(fields).forEach(([name, value]) => headers.set(name, value));
+        return jetstream(this.nc).publish(subject, text, { headers, msgID: text, timeout: WAIT_MS, retries: 20 });
     }
 
     // Returns the next message of the stream's consumer, which must be this one.
@@ -185,6 +198,88 @@ async function checkJobs(site) {
     await site.holds('DEAD', []);
 }
 
+// A redrive demands the consumer's signature on a dead letter that has come through a source.
+async function fillSignedLetter(site) {
+    await site.addStream('LETTERS', { subjects: ['letters'] });
+    await site.addStream('COLLECTED', { sources: [{ name: 'LETTERS' }] });
+    await site.addStream('SIGNED', { subjects: ['signed'], retention: 'workqueue' });
+    await site.addConsumer('SIGNED', { metadata: { 'midge.dead_letter': 'letters' } });
+    await site.publish('signed', 'failed');
+    (await site.take('SIGNED', 'failed')).term();
+    await site.holds('COLLECTED', ['failed']);
+    await site.holds('SIGNED', []);
+}
+
+async function checkSignedLetter(site) {
+    const reply = await site.request('CONSUMER.REDRIVE.SIGNED.C', { stream: 'COLLECTED' });
+    assert.equal(reply.redriven, 1, JSON.stringify(reply));
+    await site.finish('SIGNED', 'failed');
+}
+
+// ---- TTLs, schedules and the IDs of removed messages ----
+
+const DUE_SECONDS = 10;
+
+async function publishAndDelete(site, text) {
+    const { seq } = await site.publish('timed.deleted', text);
+    await site.request('STREAM.MSG.DELETE.TIMED', { seq, no_erase: true });
+}
+
+async function addTimers(site) {
+    await site.addStream('TIMED', { subjects: ['timed.*'], allow_msg_ttl: true, allow_msg_schedules: true, duplicate_window: CENTURY });
+    await site.publish('timed.lasting', 'lasting', { 'Nats-TTL': '876000h' });
+    await site.publish('timed.distant', 'distant', { 'Nats-Schedule': '@every 876000h', 'Nats-Schedule-Target': 'timed.early' });
+    await publishAndDelete(site, 'deleted 1');
+}
+
+// Leaves a TTL and a schedule for the next release. Returns the time before which neither is due.
+async function fillTimers(site) {
+    await publishAndDelete(site, 'deleted 2');
+    const due = new Date(Date.now() + DUE_SECONDS * 1000);
+    await site.publish('timed.brief', 'brief', { 'Nats-TTL': `${DUE_SECONDS}s` });
+    await site.publish('timed.soon', 'reminder', { 'Nats-Schedule': `@at ${due.toISOString()}`, 'Nats-Schedule-Target': 'timed.fired' });
+    return due;
+}
+
+async function checkTimers(site) {
+    await until('TIMED has expired one message and fired one schedule', async () => {
+        const { subjects } = (await site.request('STREAM.INFO.TIMED', { subjects_filter: '>' })).state;
+        return isDeepStrictEqual(subjects, { 'timed.lasting': 1, 'timed.distant': 1, 'timed.fired': 1 }) || subjects;
+    }, WAIT_MS);
+    await site.holds('TIMED', ['lasting', 'distant', 'reminder']);
+    for (const text of numbered('deleted', 1, 2))
+        assert((await site.publish('timed.deleted', text)).duplicate, `TIMED has forgotten the ID "${text}"`);
+}
+
+// A server that cannot decrypt one of these files logs a warning, which fails the test.
+function assertSealed(site) {
+    for (const file of ['TIMED/msgs/thw.db', 'TIMED/msgs/sched.db', 'TIMED/ids.db', 'DRAINED/sources.db'])
+        assert(readFileSync(join(site.root, 's1/jetstream/$G/streams', file), 'latin1').startsWith('\xffMIDGE-SEALED-1'), `${file} is not sealed`);
+}
+
+// ---- the meta group's restarts and meetings ----
+
+// Returns the entries of both lists in the files of s1 (runtime/jetstream/raft_groups/list_file.c).
+function readStarts(site) {
+    const entries = (name, size) => {
+        const list = readFileSync(join(site.root, 's1/jetstream/$SYS/_js_/_meta_', name)).subarray(12);
+        assert(list.length > 0, `${name} is empty`);
+        return Array.from({ length: list.length / size }, (_, i) => list.subarray(i * size, (i + 1) * size));
+    };
+    const meeting = (bytes) => ({ server: bytes.toString('latin1', 0, 8), random: bytes.readUInt32LE(8), count: bytes.readUInt32LE(12) });
+    return { restarts: entries('restarts', 32), meetings: entries('meetings', 24).map(meeting) };
+}
+
+// A server silently ignores a list that it cannot read, so only the lists that it writes show what it has read.
+function checkStarts(site, before) {
+    const { restarts, meetings } = readStarts(site);
+    assert.deepEqual(restarts.slice(0, before.restarts.length), before.restarts, 'the earlier restarts are gone');
+    for (const old of before.meetings) {
+        const last = meetings.find(({ server }) => server === old.server);
+        assert(isDeepStrictEqual(last, old) || last?.count > old.count, `the meetings of ${old.server} do not continue`);
+    }
+}
+
 // ---- mirrors and sources ----
 
 async function addCopies(site) {
@@ -209,6 +304,12 @@ async function copyRound(site, round) {
     const both = await site.read('BOTH', 2 * round);
     assert.deepEqual(['origin', 'feed'].flatMap((word) => both.filter((text) => text.startsWith(word))), [...origin, ...feed]);
 }
+
+// A source without a position goes on from the time of its last copy, so copyRound would not notice the loss.
+const checkPosition = (site, seq) => until(`the source of DRAINED is at ${seq}`, async () => {
+    const { sources } = await site.request('STREAM.INFO.DRAINED');
+    return sources[0].seq === seq || sources;
+}, WAIT_MS);
 
 // ---- the tier ----
 
@@ -327,6 +428,10 @@ class Device {
 const PROPERTIES = { contentType: 'text/plain', userProperties: { unit: 'bar' } };
 const UNRELEASED_ID = 7;
 
+function assertProperties({ properties }) {
+    assert.deepEqual({ contentType: properties.contentType, userProperties: { ...properties.userProperties } }, PROPERTIES);
+}
+
 async function addSessions(site) {
     const sender = await Device.connect(site, 'sender', 5);
     const plain = await (await Device.connect(site, 'plain', 4)).subscribe('plain/#', 1);
@@ -367,13 +472,76 @@ async function checkSessions(site) {
     await plain.receive('unacknowledged', 'waiting', 'new');
     const exact = await Device.resume(site, 'exact', 5);
     exact.send('pubcomp', { messageId: (await exact.expect('pubrel')).messageId });
-    const [{ properties }] = await exact.receive('waiting', 'unreleased', 'new');
-    assert.deepEqual({ contentType: properties.contentType, userProperties: { ...properties.userProperties } }, PROPERTIES);
+    assertProperties((await exact.receive('waiting', 'unreleased', 'new'))[0]);
     const member = await Device.resume(site, 'member', 5);
     await member.receive('waiting', 'new');
     await sender.subscribe('state', 1);
     assert((await sender.receive('retained'))[0].retain);
     await Promise.all([sender, plain, exact, member].map((device) => device.leave()));
+}
+
+// ---- forwarding queues ----
+
+// Makes the site a leaf node, and returns its hub.
+async function addHub(edge) {
+    const address = `127.0.0.1:${await freePort()}`;
+    Object.assign(edge, { domain: 'domain: edge, ', leafnodes: `leafnodes { remotes: [{ url: "nats-leaf://${address}" }] }` });
+    const hub = new Site(join(edge.root, 'hub'), edge.store);
+    return Object.assign(hub, { prefix: 'h', domain: 'domain: hub, ', leafnodes: `leafnodes { listen: "${address}" }` });
+}
+
+async function publishOnce(site, topic, text, qos, more) {
+    const sender = await Device.connect(site, 'sender', 5);
+    await sender.publish(topic, text, qos, more);
+    await sender.leave();
+}
+
+async function collect(site, ...texts) {
+    const collector = await Device.resume(site, 'collector', 5);
+    const got = await collector.receive(...texts);
+    await collector.leave();
+    return got;
+}
+
+const hasEmptyForwardingQueue = (site) => until('the forwarding queue exists and is empty', async () => {
+    const sessions = JSON.parse(await site.command('mqtt', 'ls', '--json'));
+    return sessions.some(({ form, queued }) => form === 'forwarding' && queued === 0) || sessions;
+}, WAIT_MS);
+
+// After their first contact, each of the two servers acknowledges messages while the other is away.
+async function fillEdge(edge, hub) {
+    for (const [site, filter] of [[hub, 'up'], [edge, 'down']]) {
+        await site.start(earlier);
+        await (await (await Device.connect(site, 'collector', 5)).subscribe(filter, 2)).leave();
+    }
+    await Promise.all([edge, hub].map(hasEmptyForwardingQueue));
+    await publishOnce(edge, 'up', 'forwarded', 1);
+    await collect(hub, 'forwarded');
+    await hasEmptyForwardingQueue(edge);
+    await hub.stop();
+    await publishOnce(edge, 'up', 'up 1', 1);
+    await edge.restart();
+    await publishOnce(edge, 'up', 'up 2', 2, { properties: PROPERTIES });
+    await publishOnce(edge, 'up', 'up 3', 1);
+    await edge.stop(edge.store.signal);
+    await hub.start(earlier);
+    await publishOnce(hub, 'down', 'down 1', 1);
+    await hub.stop(hub.store.signal);
+}
+
+// The last message of each direction follows all others, so a repeat would come before it.
+async function checkEdge(edge, hub) {
+    await edge.start(midge);
+    await publishOnce(edge, 'up', 'up 4', 1);
+    await hub.start(midge);
+    await publishOnce(hub, 'down', 'down 2', 1);
+    const got = await collect(hub, ...numbered('up', 1, 4));
+    assert.deepEqual(got.map(({ qos }) => qos), [1, 2, 1, 1]);
+    assertProperties(got[1]);
+    await collect(edge, ...numbered('down', 1, 2));
+    await Promise.all([edge, hub].map(hasEmptyForwardingQueue));
+    await edge.stop();
+    await hub.stop();
 }
 
 // ---- the stores ----
@@ -385,17 +553,20 @@ async function fill(site) {
     await copyRound(site, 1);
     await addTier(site);
     await addSessions(site);
+    await addTimers(site);
     await site.restart();
     await fillTier(site);
     await fillSessions(site);
     await fillJobs(site);
+    await fillSignedLetter(site);
     await copyRound(site, 2);
+    const due = await fillTimers(site);
     if (site.store.isBackup)
         await site.command('account', 'backup', join(site.root, 'backup'));
     const mortal = await Device.connect(site, 'mortal', 4, { will: { topic: 'will', payload: 'gone', qos: 1 } });
     await mortal.subscribe('nothing', 1);
     await site.stop(site.store.signal);
-    site.peers.forEach((peer) => rmSync(peer.config));
+    assert(!record || Date.now() < due, 'the timers of TIMED were due before the stop, so record this store again');
     if (site.store.isBackup)
         ['s1', 'bucket'].forEach((name) => rmSync(join(site.root, name), { recursive: true }));
 }
@@ -407,14 +578,20 @@ async function pack(root, file) {
         if (path.includes('midge.journal'))
             truncateSync(path, Math.min(bytes.length, (Math.ceil(bytes.findLastIndex((byte) => byte !== 0) / PAGE) + 1) * PAGE));
     }
+    mkdirSync(dirname(file), { recursive: true });
     await run('tar', ['--sort=name', '--owner=0', '--group=0', '--numeric-owner', '-I', 'gzip -9n', '-cf', file, '-C', root, '.']);
 }
 
 async function check(site) {
-    const { isBackup } = site.store;
+    const { isBackup, jetstream: isEncrypted, servers, release } = site.store;
+    const isSince070 = release !== '0.6.0';
+    if (isSince070 && isEncrypted)
+        assertSealed(site);
+    const starts = isSince070 && servers > 1 && readStarts(site);
     await site.start(midge);
     if (isBackup)
         await site.command('account', 'restore', join(site.root, 'backup'));
+    await checkPosition(site, 2);
     await checkJobs(site);
     await copyRound(site, 3);
     await checkTier(site, !earlier && !isBackup);
@@ -424,38 +601,60 @@ async function check(site) {
         await heir.receive('gone');
         await heir.leave();
     }
-    await site.restart();
+    if (isSince070) {
+        await checkSignedLetter(site);
+        await checkTimers(site);
+    }
+    await site.stop();
+    if (starts)
+        checkStarts(site, starts);
+    await site.start(midge);
     await copyRound(site, 4);
+    if (isSince070)
+        await checkTimers(site);
     await site.holds('ARCHIVE', archived(9));
     await site.stop();
 }
 
-async function play(name) {
-    const site = new Site(mkdtempSync(join(tmpdir(), 'release-stores-')), STORES[name]);
-    const file = `${ARCHIVES}/${name}.tar.gz`;
+async function play(store) {
+    const site = new Site(mkdtempSync(join(tmpdir(), 'release-stores-')), store);
+    const sites = store.isEdge ? [site, await addHub(site)] : [site];
+    const peers = () => sites.flatMap((each) => each.peers);
     try {
-        await (earlier ? fill(site) : run('tar', ['-xzf', file, '--no-same-owner', '-C', site.root]));
-        if (record)
-            await pack(site.root, file);
-        await check(site);
+        if (earlier)
+            await (store.isEdge ? fillEdge : fill)(...sites);
+        else
+            await run('tar', ['-xzf', store.file, '--no-same-owner', '-C', site.root]);
+        if (record) {
+            peers().forEach((peer) => rmSync(peer.config));
+            await pack(site.root, store.file);
+        }
+        await (store.isEdge ? checkEdge : check)(...sites);
     } catch (error) {
-        site.peers.forEach((peer, i) => console.log(`---- the log of s${i + 1} ends:\n${peer.output.slice(-5000)}`));
-        await Promise.all(site.peers.map((peer) => peer.stop('SIGKILL')));
+        peers().forEach((peer) => console.log(`---- the log of ${peer.name} ends:\n${peer.output.slice(-5000)}`));
+        await Promise.all(peers().map((peer) => peer.stop('SIGKILL')));
         throw error;
     } finally {
         rmSync(site.root, { recursive: true });
     }
 }
 
+const tests = {};
 expectWarnings({ '*': [/^JetStream has marked .* as its tier/, /^Problem key_stopped:/] });
-for (const [name, store] of Object.entries(STORES)) {
-    expectWarnings({ [name]: [
-        ...(store.signal === 'SIGKILL' ? [AFTER_A_KILL] : []),
-        ...(store.servers > 1 ? [/failed, because no new leader has taken/] : []), // All servers stop at once.
-        ...(earlier || store.isBackup ? [] : [/has a read-only tier, because its files are a copy/]),
-        ...(store.jetstream && earlier ? [/are stored without encryption/] : []),
-    ] });
+for (const [release, { commit, stores }] of Object.entries(earlier ? { [EARLIER]: RELEASES[EARLIER] } : RELEASES)) {
+    for (const [name, store] of Object.entries(stores)) {
+        tests[`${release}/${name}`] = () => play({ ...store, release, file: `tests/golden/store/midge-${commit}/${name}.tar.gz` });
+        expectWarnings({ [`${release}/${name}`]: [
+            ...(store.signal === 'SIGKILL' ? [AFTER_A_KILL] : []),
+            // The sched.db of a killed server covers the three messages of its first run. A backup has none.
+            ...(store.signal === 'SIGKILL' ? [/^Message scheduling state is outdated; .*\(seq 4 to/] : []),
+            ...(store.isBackup ? [/^Message scheduling state is outdated; .*\(seq 1 to/] : []),
+            ...(store.servers > 1 ? [/failed, because no new leader has taken/] : []), // All servers stop at once.
+            ...(earlier || store.isBackup ? [] : [/has a read-only tier, because its files are a copy/]),
+        ] });
+    }
 }
 
 assert(earlier || !record, '--record needs EARLIER_RELEASE');
-await runAll(Object.fromEntries((names.length > 0 ? names : Object.keys(STORES)).map((name) => [name, () => play(name)])), 280000);
+const chosen = names.map((name) => [name, tests[name] ?? assert.fail(`${name} is none of ${Object.keys(tests).join(', ')}`)]);
+await runAll(names.length > 0 ? Object.fromEntries(chosen) : tests, 280000);
