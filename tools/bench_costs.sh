@@ -28,7 +28,6 @@ measure() {
     part tests/bench/large.py "$MIDGE" stream 10000000
     part tests/bench/large.py "$MIDGE" entities 2700000
     part tests/bench/large.py "$MIDGE" bucket 5000000
-    part tests/bench/wide.py --midge "$MIDGE" --go "$go"
     part node tests/tier/subjects.mjs 10000000 1
     part node tests/tier/archive.mjs
     for name in bare store_readers sublist codec; do part "$build/bench/bench_$name"; done
