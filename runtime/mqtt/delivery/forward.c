@@ -1,5 +1,6 @@
 #include "mqtt/delivery/forward.h"
 
+#include "account/share.h"
 #include "base/array.h"
 #include "mqtt/delivery/copy.h"
 #include "mqtt/delivery/edge.h"
@@ -59,7 +60,12 @@ bool mqtt_forwards_to_account(struct delivery *d, struct account *from, const st
 {
     char hash[MQTT_NAME_HASH];
     hash_name8(to->name, hash);
-    return mqtt_has_marker_subscription(d, from, MQTT_TARGET_ACCOUNT, hash, SLICE_EMPTY);
+    if (mqtt_has_marker_subscription(d, from, MQTT_TARGET_ACCOUNT, hash, SLICE_EMPTY))
+        return true;
+    const struct share *reader = account_share(to);
+    hash_name8(from->name, hash);
+    return reader != NULL &&
+           mqtt_has_marker_subscription(d, reader->account, MQTT_TARGET_EXPORTER, hash, SLICE_EMPTY);
 }
 
 void mqtt_site_hash(slice site, char out[MQTT_NAME_HASH])

@@ -33,6 +33,7 @@ enum mqtt_target {
     MQTT_TARGET_ACCOUNT = 'a',
     MQTT_TARGET_DOMAIN = 'd',
     MQTT_TARGET_FOLLOWED = 'f', /* a domain whose forwarding queue this account's stream reads */
+    MQTT_TARGET_EXPORTER = 'e', /* an account whose forwarding queue this account's stream reads */
     /* A domain whose forwarding queue has existed for KNOWN_AFTER. Until then, the sync of retained messages
      * supplies what was published before the queue existed. */
     MQTT_TARGET_KNOWN = 'k',
@@ -77,7 +78,8 @@ slice mqtt_marker_subject(enum mqtt_target, const char hash[MQTT_NAME_HASH], sli
 /* Returns whether the account has a subscription on the mqtt_marker_subject of these arguments. */
 bool mqtt_has_marker_subscription(struct delivery *d, struct account *a, enum mqtt_target,
                                   const char hash[MQTT_NAME_HASH], slice reply);
-/* Returns whether the $MQTT_msgs of the account `to` reads a forwarding queue of the account `from`. */
+/* Returns whether the $MQTT_msgs of the account `to` reads a forwarding queue of the account `from`. The
+ * leaders of both streams announce that, so it stays known during an election of either. */
 bool mqtt_forwards_to_account(struct delivery *d, struct account *from, const struct account *to);
 
 #endif

@@ -430,7 +430,7 @@ static void follow_exporting_accounts(struct hosted_forwarder *f, const struct a
     follow_streams_of_exporters(f, true);
     table_sweep(&f->sources, unfollow_stream_unless_imported, f);
     f->generation = accounts_generation(all);
-    f->filters_are_due = true;
+    f->filters_are_due = f->markers_are_due = true;
 }
 
 #define EACH_SOURCE(f, s)                                                          \
@@ -483,6 +483,8 @@ static void renew_marker_subscriptions(struct hosted_forwarder *f)
     {
         if (s->account == NULL && s->taken + s->ticket != 0)
             mark(f, MQTT_TARGET_FOLLOWED, s->target + 1, SLICE_EMPTY);
+        else if (s->ticket != 0 && !f->is_mixed)
+            mark(f, MQTT_TARGET_EXPORTER, s->target + 1, SLICE_EMPTY);
     }
     mqtt_wants_expire(&f->markers, f->stream->account, &f->stream->shard->loop->reader, f->markers_at);
 }
@@ -535,6 +537,8 @@ static void on_reply(struct hosted_forwarder *f, struct source *s, slice reply)
     parse_encryption_key_from_reply(s, reply);
     if (s->account == NULL)
         mark(f, MQTT_TARGET_FOLLOWED, s->target + 1, SLICE_EMPTY);
+    else if (!f->is_mixed)
+        mark(f, MQTT_TARGET_EXPORTER, s->target + 1, SLICE_EMPTY);
 }
 
 /* Sends the message to the other domains that have no forwarding queue, as its publisher would. */

@@ -223,6 +223,41 @@ static void an_import_keeps_the_qos(void)
     }
 }
 
+/* The exporter announces no forwarding queue then, and still only the queue's copy may arrive. */
+static void a_message_that_is_imported_during_an_election_arrives_once(void)
+{
+    static const char *const shares[][2] = {
+        {"exports: [{stream: t}]", "imports: [{stream: {account: A, subject: t}}]"},
+        {"exports: [{stream: \">\"}]",
+         "imports: [{stream: {account: A, subject: t}}\n{stream: {account: A, subject: " STORED("t") "}}]"},
+        {"imports: [{service: {account: B, subject: t}}]", "exports: [{service: t}]"}};
+    for (size_t i = 0; i < countof(shares); i++) {
+        while (count < 3)
+            add_server(
+                "",
+                JETSTREAM
+                "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }\n"
+                "no_auth_user: a\naccounts {\n"
+                "A { jetstream: on, users: [{user: a, password: p}], %s }\n"
+                "B { jetstream: on, users: [{user: b, password: p}], %s } }",
+                count + 1, count == 0 ? 2u : 1u, shares[i][0], shares[i][1]);
+        run(15);
+        struct sim_client *c = log_in(0, 'p', false), *importer = log_in_to_b();
+        NEED(exchange(importer, SUBSCRIBE_T, SUBACK));
+        run(10);
+        for (char step = 0; step < 12; step++) {
+            struct sim_client *admin = sim_client_new(servers[0], true);
+            sim_client_send(admin, "PUB $JS.API.STREAM.LEADER.STEPDOWN.$MQTT_msgs _A 0\r\n\r\n");
+            sim_server_run(servers[0], step * SECOND / 1000);
+            publish(c, TO("t", 1), (char)('a' + step), 1);
+            run(5);
+            sim_client_close(admin);
+            CU_ASSERT(receives(importer, (char[]){(char)('a' + step), 0}));
+        }
+        end();
+    }
+}
+
 /* The cluster has no leaf nodes. */
 static void a_message_that_is_republished_during_an_election_reaches_offline_sessions(void)
 {
@@ -1133,6 +1168,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_mapping_beyond_a_leaf_link_keeps_the_qos),
     UNIT_TEST(a_republished_message_keeps_the_qos),
     UNIT_TEST(an_import_keeps_the_qos),
+    UNIT_TEST(a_message_that_is_imported_during_an_election_arrives_once),
     UNIT_TEST(a_message_that_is_republished_during_an_election_reaches_offline_sessions),
 };
 
