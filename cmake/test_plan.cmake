@@ -9,7 +9,7 @@
 # The first two kinds also have the label "all", and those of `./build.sh check` have "quick". The target LABEL-tests
 # builds what the tests with a label need. A test runs without the Go server and takes one processor, unless it is listed.
 
-# The tests of `./build.sh test`, if the gate runs them without a sanitizer. None needs the Go server, Node.js or a network.
+# The tests of `./build.sh test`, if the gate runs them without a sanitizer. None needs the Go server, Node.js or a download.
 set(MIDGE_SHORT_TESTS
     "scenarios_.*" "certs" "client_(libnats|libnats_grants|libnats_keys|paho)" "recovery" "test_(cluster|raft)_sim"
     "layers" "recipes" "manual")
