@@ -223,7 +223,8 @@ static void an_import_keeps_the_qos(void)
     }
 }
 
-/* The exporter announces no forwarding queue then, and still only the queue's copy may arrive. */
+/* Without a leader, the publisher's account has no marker for the forwarding queue. The subscriber must still
+ * get only the queue's copy, and not the live message too. */
 static void a_message_that_is_imported_during_an_election_arrives_once(void)
 {
     static const char *const shares[][2] = {
